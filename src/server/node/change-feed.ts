@@ -122,8 +122,9 @@ export class Changes {
       this.#list.length - before.count > count * entryShare ||
       this.#bytes - before.bytes > bytes * entryShare;
     if (isTooLarge) return this.forgetAll(revision);
+    if (this.#list.length === before.count) return;
     while (this.#list.length > count || this.#bytes > bytes) this.#evictOldest();
-    if (this.#list.length > before.count) this.#notify();
+    this.#notify();
   }
 
   /**

@@ -62,6 +62,22 @@ describe("the change history", () => {
     ]);
   });
 
+  it("notifies of every recorded change, even one that evicts others, and of no failed try-lock", () => {
+    const machine = new RecordingMachine({ ...largeBounds, count: 4 });
+    let notified = 0;
+    const listen = (): void =>
+      machine.feed.onNext(() => {
+        notified++;
+        listen();
+      });
+    listen();
+
+    for (let i = 0; i < 10; i++) machine.acquireAndRecord(`c${i}`, { waitMs: 5_000 });
+    machine.acquireAndRecord("try");
+
+    expect(notified).toBe(10);
+  });
+
   it("records a claim's permits as of each change", () => {
     const machine = new RecordingMachine();
     machine.acquireAndRecord("c", { semaphore: "pool", permits: 3, capacity: 3 });
