@@ -37,6 +37,7 @@ import { type OnDemandResult, type SnapshotEvent, Snapshots } from "../../../src
 import type { SnapshotFiles, StoredState } from "../../../src/server/storage/contract.ts";
 import { testSeeds } from "../../support/seed.ts";
 import { MemoryFolder } from "../../tools/sim/memory-snapshots.ts";
+import { FailingFiles } from "./failing-files.ts";
 import { DriverFixture } from "./harness.ts";
 
 const scope = { clusterId: "lone" };
@@ -89,12 +90,15 @@ function expectSame(bytes: Uint8Array | undefined, others: Uint8Array | undefine
 /** An in-memory snapshot directory that performs one I/O operation per `step()` call. */
 class Disk {
   readonly folder = new MemoryFolder();
+  readonly failing = new FailingFiles();
   steps: (() => void)[] = [];
   error: Error | undefined;
 
   open(): SnapshotFiles {
     this.steps = [];
-    return this.folder.open({ later: (step) => this.steps.push(step), fault: () => this.error });
+    return this.failing.wrap(
+      this.folder.open({ later: (step) => this.steps.push(step), fault: () => this.error }),
+    );
   }
 
   /** Returns false if no operation was pending. */
@@ -216,6 +220,29 @@ describe("snapshot creation by log replay", () => {
 
     expect(disk.make(100, 200, cancelled)?.kind).toBe("called-off");
     expect(disk.make(150, 200, cancelled)?.kind).toBe("called-off");
+  });
+
+  it("fails whichever file operation fails", () => {
+    disk.make(0, 20);
+
+    for (let at = 0, isInjected = true; isInjected; at++) {
+      disk.failing.remaining = at;
+      const result = disk.make(20, 40);
+      isInjected = disk.failing.remaining < 0;
+      expect(result?.kind, `operation ${at}`).toBe(isInjected ? "failed" : "made");
+    }
+  });
+
+  it("reports nothing once its maker is closed", async () => {
+    const maker = createInlineMaker(disk.open());
+    const results: SnapshotJobResult[] = [];
+    const header = { ...scope, configuration, last: boundaryAt(20) };
+    maker.make({ base: 0, header }, sourceOf(50), (result) => results.push(result));
+
+    await maker.close();
+    disk.settle();
+
+    expect(results).toEqual([]);
   });
 
   it("fails on a disk error", () => {
@@ -689,6 +716,28 @@ describe("a snapshot transfer", () => {
 
     expectTransferred();
     expect(pair.to.kinds()).toEqual(["fetch-begun", "fetch-done"]);
+  });
+
+  it.each(["from", "to"] as const)("reports the failure of any file operation on the %s side", (side) => {
+    for (let at = 0, isInjected = true; isInjected; at++) {
+      pair = new Pair();
+      const { failing } = pair[side].disk;
+      failing.remaining = at;
+
+      // The first transfer is dropped after one part, and the second resumes it.
+      pair.change = (part) =>
+        part.offset === 0 ? { ...part, bytes: part.bytes.subarray(0, 100) } : { ...part, total: 0 };
+      pair.run(5);
+      pair.change = (part) => part;
+      pair.run();
+      pair[side].snapshots.recordBoundary(0);
+      while (pair.pass());
+
+      isInjected = failing.remaining < 0;
+      expect(pair[side].failure, `operation ${at}`).toBe(isInjected ? failing.error : undefined);
+    }
+    expect(pair.to.kinds()).toContain("fetch-dropped");
+    expectTransferred();
   });
 
   it("completes over a link that drops and duplicates messages", () => {

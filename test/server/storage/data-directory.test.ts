@@ -11,7 +11,7 @@ import {
   writeFileSync,
 } from "node:fs";
 import { join } from "node:path";
-import { afterEach, beforeEach, describe, expect, test } from "vitest";
+import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import { crc32 } from "../../../src/base/hash.ts";
 import type { Identity } from "../../../src/base/identity.ts";
 import { createAnchorFile, openAnchorFile } from "../../../src/server/storage/anchor.ts";
@@ -527,4 +527,31 @@ describe("opening a data directory", () => {
       await storage.close();
     }
   });
+});
+
+test("a new directory is rejected if another process binds it while it is being opened", async () => {
+  const { identity, storage } = await bootstrapAt(join(temporary.path, "other"));
+  await storage.close();
+  initDataDirectory({ path, ...expected });
+
+  const opening = openDataDirectory({ path, expect: expected });
+  writeIdentity(path, identity);
+
+  await expect(opening).rejects.toMatchObject({ code: "in-use" });
+});
+
+// Killing the process cannot show this, because the page cache survives.
+test("every step asks LevelDB to sync", async () => {
+  const db = await openDatabase(join(temporary.path, "other"), true);
+  const write = vi.spyOn(Object.getPrototypeOf(db.batch()), "_write");
+  onTestFinished(() => write.mockRestore());
+  await db.close();
+  const { storage } = await bootstrapAt(path);
+
+  await mustWrite(storage, { hardState: hardState(1) });
+  await storage.close();
+
+  expect(new Set(write.mock.calls.map(([options]) => (options as { sync: boolean }).sync))).toEqual(
+    new Set([true]),
+  );
 });

@@ -259,7 +259,7 @@ describe("HELLO validation", () => {
       if (verdict.kind !== "refuse") throw new Error(`${verdict.kind}`);
       const { code, text, exitCode } = verdict.rejection;
       expect(text).toMatch(/holdfast (server|config check|init|cluster|--version)/);
-      expect(text).not.toContain("undefined");
+      expect(text).not.toMatch(/undefined|\(\)/);
       expect(exitCode).toBe(code === "rolled-back" ? 70 : code === "removed" ? 72 : 78);
       expect(decodeRejection(encodeRejection(verdict.rejection))).toEqual(verdict.rejection);
     }

@@ -1,7 +1,7 @@
 import { EventEmitter } from "node:events";
 import type { Socket } from "node:net";
 import { performance } from "node:perf_hooks";
-import { afterEach, beforeEach, describe, expect, it, vi } from "vitest";
+import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from "vitest";
 import type { Connection } from "../../../src/server/transport/connection.ts";
 import { Peer } from "../../../src/server/transport/peer.ts";
 import { incarnationOf } from "./net.ts";
@@ -270,5 +270,47 @@ describe("dialing a peer", () => {
     peer.dial();
 
     expect(dials).toHaveLength(1);
+  });
+});
+
+describe("a peer's connections", () => {
+  it("give the time since the latest frame on any of them, even after they have closed", () => {
+    const clock = vi.spyOn(performance, "now").mockReturnValue(1_000);
+    onTestFinished(() => clock.mockRestore());
+    const both = [connection("in", 900), connection("out", 700)];
+    expect(peer.status().lastContactMs).toBeUndefined();
+
+    for (const one of both) peer.opened(one);
+    expect(peer.status()).toMatchObject({ connected: true, lastContactMs: 100 });
+    for (const one of both) peer.closed(one);
+
+    expect(peer.status()).toMatchObject({ connected: false, lastContactMs: 100 });
+  });
+
+  it("replace older ones in the same direction, and update the client address and highest revision", () => {
+    const outbound = establish(last());
+    const inbound = [7, 5].map((revision) => ({
+      ...connection("in"),
+      hello: { revision, http: `h:${revision}` },
+      destroy: vi.fn(),
+    }));
+
+    for (const one of inbound) peer.opened(one as unknown as Connection);
+
+    expect(inbound.map(({ destroy }) => destroy.mock.calls.length)).toEqual([1, 0]);
+    expect([peer.sender, peer.http, peer.status().revision]).toEqual([outbound, "h:5", 7]);
+  });
+
+  it("are pinged by a probe, and closed by a reset even during the handshake", () => {
+    const inbound = connection("in");
+    peer.opened(inbound);
+    last().socket.emit("connect");
+    const calls = [vi.spyOn(inbound, "ping"), vi.spyOn(last().connection as Connection, "destroy")];
+
+    peer.probe();
+    peer.reset();
+
+    for (const call of calls) expect(call).toHaveBeenCalledOnce();
+    expect(peer.connections).toEqual([]);
   });
 });

@@ -87,6 +87,20 @@ describe("members using TLS", () => {
     expect(seen?.certificateExpiresAt?.getTime()).toBeGreaterThan(Date.now() + 9 * dayMs);
   });
 
+  it("verify peers by a new member identity from the next connection on", async () => {
+    const files = new Files(issued("n1"));
+    const addresses = await freeAddresses(names);
+    const address = addresses[0] as MemberAddress;
+    await start("n1", addresses, { files });
+    const { certificate: cert, key } = issued("n2");
+    expect(await rejectionFor(address, { cert, key })).toBe("hello");
+
+    // Under this pattern, the name localhost identifies a member other than n2.
+    files.replace({ ...files.current, memberIdentity: "dns:local{id}" });
+
+    expect(await rejectionFor(address, { cert, key })).toMatch(/^certificate: /);
+  });
+
   it("pick up new certificates at run time, even from another CA", async () => {
     const addresses = await freeAddresses(names);
     const files = { n1: new Files(issued("n1")), n2: new Files(issued("n2")) };
