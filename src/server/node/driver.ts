@@ -198,7 +198,7 @@ class Driver implements NodeDriver {
   tick(): void {
     if (this.#isStopped) return;
     const hasOutput = this.#raft.tick();
-    if (this.#raft.isQuorumFresh()) this.#recordContact(this.isServing ? this.#state.revision : undefined);
+    if (this.#raft.isQuorumFresh()) this.#recordContact(this.#state.revision);
     this.#snapshots.tick();
     this.#lag.advance(this.#options.tickMs, () => this.#raft.status().commitIndex);
     this.#health.tick();

@@ -86,7 +86,7 @@ export function scanLevelLog(bytes: Uint8Array, batch?: BatchReader): LevelLogSc
     if (record.begins) start = at;
     if (batch !== undefined) parts.push(bytes.subarray(at + headerBytes, record.next));
     if (record.ends) {
-      batch?.(parts.length === 1 ? (parts[0] as Uint8Array) : Buffer.concat(parts));
+      batch?.(Buffer.concat(parts));
       parts = [];
       start = undefined;
       batches++;

@@ -69,3 +69,36 @@ it("a leader's status shows what it knows of each member", () => {
     ],
   });
 });
+
+it("a leader's state ages while it has no fresh quorum", () => {
+  const fixture = idleLeader();
+
+  fixture.pass(700);
+
+  expect(fixture.node.status()).toMatchObject({ isServing: true, stalenessMs: 50 });
+});
+
+it("a leader times its heartbeats, and forgets the time of a removed member", () => {
+  const fixture = idleLeader();
+  const { node } = fixture;
+  const roundTripMs = () => node.status().members.map((member) => member.roundTripMs);
+  fixture.peers = [
+    { name: "n3", member: "n3@1", connected: true, lastContactMs: 0, knownVersion: 1, revision: 0 },
+  ];
+  for (const ms of [1, 1]) {
+    node.read(vi.fn());
+    fixture.settle();
+    fixture.monotonicMs += ms;
+    for (const { to, message } of fixture.sent.splice(0))
+      if (message.kind === "heartbeat")
+        node.message(to, { kind: "heartbeat-response", term: 1, echo: message.echo });
+  }
+  expect(roundTripMs()).toEqual([undefined, undefined, 1]);
+
+  for (const voters of [initialMembers.slice(0, 2), initialMembers]) {
+    node.proposeVoters(voters, node.members().index);
+    fixture.commit();
+  }
+
+  expect(roundTripMs()).toEqual([undefined, undefined, undefined]);
+});

@@ -308,6 +308,15 @@ it("a snapshot file that shrinks while being read is reported as damaged", () =>
 });
 
 describe("loading a snapshot at startup", () => {
+  it("reads and reports a damaged snapshot only once", () => {
+    for (const index of [20, 40]) disk.make(0, index);
+    disk.damage(40);
+
+    expect(disk.start({ boundary: boundaryAt(20), snapshot: boundaryAt(40) })).toMatchObject({
+      start: { snapshot: { index: 20 }, damaged: [expect.anything()] },
+    });
+  });
+
   const stored = { boundary: boundaryAt(100), snapshot: boundaryAt(200), entries: entries.slice(100) };
 
   beforeEach(() => {

@@ -69,6 +69,7 @@ async function expectRejection(
   if (!(error instanceof DataDirectoryError)) return;
   expect({ code: error.code, exitCode: error.exitCode }).toEqual({ code, exitCode: options.exitCode });
   expect(error.message).toContain(path);
+  expect(error.path).toBe(path);
   if (options.text !== undefined) expect(error.message).toMatch(options.text);
 }
 
@@ -554,4 +555,10 @@ test("every step asks LevelDB to sync", async () => {
   expect(new Set(write.mock.calls.map(([options]) => (options as { sync: boolean }).sync))).toEqual(
     new Set([true]),
   );
+});
+
+test("a file in place of the directory is reported in plain words", async () => {
+  writeFileSync(path, "");
+
+  await expectRejection("unusable", { exitCode: 73, text: /data is not a directory/ });
 });

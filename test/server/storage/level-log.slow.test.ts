@@ -39,6 +39,14 @@ describe("the LevelDB write-ahead log scan", () => {
     expect(scanLevelLog(await logOf(sizes))).toEqual({ kind: "whole", batches: sizes.length });
   });
 
+  test("reassembles each batch", async () => {
+    const kilobytes: number[] = [];
+
+    scanLevelLog(await logOf([70_000, 1_000]), ({ length }) => kilobytes.push(Math.floor(length / 1_000)));
+
+    expect(kilobytes).toEqual([70, 1]);
+  });
+
   test("handles any amount of padding at the end of a block", async () => {
     // The value fills one block except for `left` bytes and the overhead. The overhead is the record header,
     // the batch header, and the operation's tag, key and length fields.

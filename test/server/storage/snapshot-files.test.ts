@@ -113,6 +113,15 @@ it("a missing snapshot directory is an error, not an empty list", async () => {
   await expect(files.create(1, "own")).rejects.toThrow("ENOENT");
 });
 
+it("a snapshot that cannot be opened is an error, not a missing snapshot", async () => {
+  const path = newPath();
+  const files = new Files(openSnapshotFiles(path));
+  rmSync(path, { recursive: true });
+  writeFileSync(path, "");
+
+  await expect(files.read(1, 0, 1)).rejects.toThrow("ENOTDIR");
+});
+
 it("closing the snapshot directory closes its open files", async () => {
   const files = new Files(openSnapshotFiles(newPath()));
   const file = await files.create(1, "own");

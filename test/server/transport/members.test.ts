@@ -50,3 +50,13 @@ it("a successful dial is reported, and a peer's advertised address is kept after
   expect([n1.transport.host, n1.transport.httpOf(n2.id)]).toEqual(["127.0.0.1", "n2.example:80"]);
   expect(n1.transport.sendProxied(n2.id, "x")).toBe(false);
 });
+
+it("new nodes bootstrap as soon as they are connected, without waiting for a tick", async () => {
+  const addresses = await freeAddresses(names);
+  const timing = { tickMs: 1e9 };
+  const nodes = await Promise.all(names.map((name) => startMember(newIdentity(name), addresses, { timing })));
+
+  const [first, second] = await Promise.all(nodes.map(({ transport }) => transport.foundation()));
+
+  expect(first).toEqual(second);
+});
