@@ -194,6 +194,7 @@ spec:
           resources: {"requests":{"cpu":"1","memory":"1Gi"}}
           env:
             - { name: HOLDFAST_ID, valueFrom: { fieldRef: { fieldPath: metadata.name } } }
+            - { name: HOLDFAST_NODE_MEMORY_BYTES, valueFrom: { resourceFieldRef: { resource: limits.memory, divisor: "1" } } }
             # For commands run with kubectl exec.
             - { name: HOLDFAST_ENDPOINTS, value: "https://$(HOLDFAST_ID).holdfast:7400" }
             - { name: HOLDFAST_CA, value: "/etc/holdfast-tls/$(HOLDFAST_ID)/ca.crt" }
