@@ -140,7 +140,7 @@ export const metricCatalog = {
   ),
 
   snapshots_total: counter("snapshots of this node's state, by result", "result"),
-  snapshot_seconds: histogram("time to create a snapshot in the child process", longSeconds),
+  snapshot_seconds: histogram("time to create a snapshot", longSeconds),
   snapshot_bytes: gauge("size of the latest snapshot created by this node"),
   snapshot_index: gauge("index of the last entry in the latest snapshot; 0 if there is none"),
   last_backup_timestamp_seconds: gauge(

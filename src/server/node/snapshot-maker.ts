@@ -29,6 +29,8 @@ export interface SnapshotJob {
   readonly isLate?: boolean;
   /** The whole snapshot, if the node has encoded it from memory. */
   readonly encoded?: EncodedState | undefined;
+  /** True if no entry is discarded because of this snapshot. */
+  readonly isInterim?: boolean;
 }
 
 interface EncodedState {
@@ -85,14 +87,13 @@ export function encodeState(header: SnapshotHeader, state: LockState): EncodedSt
   return { chunks: [...chunksOf(header, state, hash)], hash };
 }
 
-/** Runs one snapshot job. An unreadable base snapshot counts as a disk failure. */
+/** Runs one snapshot job. An unreadable snapshot counts as a disk failure. */
 export function makeSnapshot(
   files: SnapshotFiles,
-  { base, header, encoded }: SnapshotJob,
+  { base, header, encoded, isInterim }: SnapshotJob,
   entries: EntrySource,
   done: (result: SnapshotJobResult) => void,
 ): void {
-  if (encoded !== undefined) return writeEncoded(files, header.last.index, encoded, done);
   const catchUp = (state: LockState): void => {
     if (state.revision === header.last.index) return write(state);
     entries(state.revision + 1, (batch) => {
@@ -106,20 +107,25 @@ export function makeSnapshot(
 
   const fail = (error: Error): void => done({ kind: "failed", error });
 
-  if (base === 0) return catchUp(createLockState());
-  // Skip the version check: the node has already applied entries beyond the base snapshot, so it supports
-  // that snapshot's version.
-  const scope = { clusterId: header.clusterId, knownVersion: Infinity };
-  const reader = new SnapshotReader(scope, base);
-  readWhole(reader, files.read.bind(files, base), (result) => {
-    if (result.kind === "loaded") return catchUp(result.loaded.state);
-    if (result.kind === "failed" || result.kind === "newer-version") return fail(result.error);
-    // Installing a snapshot from the leader may have deleted the base snapshot. In that case, the job has
-    // been cancelled.
-    entries(base + 1, (batch) => {
-      if (batch === undefined) return done({ kind: "called-off" });
-      fail(new Error(`the snapshot at ${base} is no longer readable: ${result.why}`));
+  const load = (index: LogIndex, then: (state: LockState) => void): void => {
+    // Skip the version check: the node has already applied this snapshot's entries, so it supports their version.
+    const reader = new SnapshotReader({ clusterId: header.clusterId, knownVersion: Infinity }, index);
+    readWhole(reader, files.read.bind(files, index), (result) => {
+      if (result.kind === "loaded") return then(result.loaded.state);
+      if (result.kind === "failed" || result.kind === "newer-version") return fail(result.error);
+      // Installing a snapshot from the leader may have deleted this one. In that case, the job has been cancelled.
+      entries(base + 1, (batch) => {
+        if (batch === undefined) return done({ kind: "called-off" });
+        fail(new Error(`the snapshot at ${index} is no longer readable: ${result.why}`));
+      });
     });
+  };
+
+  if (encoded === undefined) return base === 0 ? catchUp(createLockState()) : load(base, catchUp);
+  writeEncoded(files, header.last.index, encoded, (result) => {
+    if (result.kind === "failed" || isInterim === true) return done(result);
+    // The next job does not load this snapshot, so verify it before the log is compacted up to it.
+    load(header.last.index, () => done(result));
   });
 }
 

@@ -223,7 +223,7 @@ export class Snapshots {
     const isLate = this.#fullPriorityLeft > 0;
     if (isLate) this.#fullPriorityLeft--;
     const encoded = small && encodeState(header, small.state);
-    maker.make({ base, header, isLate, encoded }, entries, (result) =>
+    maker.make({ base, header, isLate, encoded, isInterim: kind === "interim" }, entries, (result) =>
       this.#run(() => {
         this.#making = undefined;
         if (result.kind === "failed") return host.storageFailed(result.error);

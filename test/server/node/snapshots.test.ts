@@ -920,6 +920,17 @@ describe("a node", () => {
     expect(keptBy(small) / keptBy(large)).toBeLessThan(1.25);
   });
 
+  it("stops instead of compacting its log if a snapshot from memory cannot be loaded", () => {
+    const { disk, fixture } = run(1);
+    (fixture.node.staleView().state as LockState).acknowledged.add("no such claim");
+
+    fixture.node.snapshot(() => undefined);
+    disk.settle();
+
+    expect(fixture.failure?.message).toContain("no longer readable");
+    expect(fixture.traced.filter(({ kind }) => kind === "compact")).toEqual([]);
+  });
+
   it("writes the same bytes from memory as a replay of its log does", () => {
     const { disk, fixture, compactions } = run(100);
     const log = fixture.applied.map(({ entry }) => entry);
