@@ -66,7 +66,11 @@ export class ClientHttp {
       const headers =
         token === undefined ? request.headers : { ...request.headers, "holdfast-token": token.secret };
       const sent = { ...request, headers };
-      const verify = this.#o.tokenModel?.expect(token?.secret, sent);
+      const verify = this.#o.tokenModel?.expect(
+        token?.secret,
+        sent,
+        member.driver?.staleView().revision ?? 0,
+      );
       if (token === this.#o.token?.()) goesTo?.(member);
       const life = process.life;
       let close: (() => void) | undefined;

@@ -25,6 +25,8 @@ export interface SimToken {
 interface Permissions {
   grants: readonly SimGrant[] | undefined;
   changes: number;
+  /** A member that has applied this revision knows these grants. */
+  revision: number;
 }
 
 interface Need {
@@ -39,6 +41,8 @@ export class TokenModel {
   readonly #recorder: Recorder;
   readonly #current = new Map<string, SimToken>();
   readonly #permissions = new Map<string, Permissions>();
+  /** The revision in the response to the latest update. */
+  revision = 0;
 
   constructor(recorder: Recorder) {
     this.#recorder = recorder;
@@ -67,15 +71,19 @@ export class TokenModel {
   #note(secret: string | undefined, grants: readonly SimGrant[] | undefined): void {
     if (secret === undefined) return;
     const { changes } = this.#permissions.get(secret) ?? { changes: 0 };
-    this.#permissions.set(secret, { grants, changes: changes + 1 });
+    this.#permissions.set(secret, { grants, changes: changes + 1, revision: this.revision });
   }
 
   /**
    * Call this when a request is sent. The returned function checks the response and passes it on. An
    * authorization failure is converted to a 503 to make the client retry. By then, the client may have
-   * regained its permissions.
+   * regained its permissions. `applied` is the revision of the member that the request goes to.
    */
-  expect(secret: string | undefined, sent: HttpRequestSent): (response: SimHttpResponse) => SimHttpResponse {
+  expect(
+    secret: string | undefined,
+    sent: HttpRequestSent,
+    applied: number,
+  ): (response: SimHttpResponse) => SimHttpResponse {
     const before = this.#permissionsOf(secret);
     return (response) => {
       const isRejected = isAuthFailure(sent, response);
@@ -86,7 +94,7 @@ export class TokenModel {
           : isPermitted(now.grants, sent);
       if (isAllowed === true && isRejected)
         throw new Violation("rights-are-kept", `${sent.target}: ${JSON.stringify(response.body)}`);
-      if (isAllowed === false && !isRejected && isDecided(sent, response))
+      if (isAllowed === false && !isRejected && isDecided(sent, response, applied < before.revision))
         throw new Violation("no-rights-no-answer", `${sent.target}: ${JSON.stringify(response.body)}`);
       if (!isRejected) return response;
       this.#recorder.count(
@@ -97,7 +105,7 @@ export class TokenModel {
   }
 
   #permissionsOf(secret: string | undefined): Permissions {
-    const nothing = { grants: [], changes: 0 };
+    const nothing = { grants: [], changes: 0, revision: 0 };
     return secret === undefined ? nothing : (this.#permissions.get(secret) ?? nothing);
   }
 }
@@ -140,7 +148,12 @@ function needOf({ method, target, body }: HttpRequestSent): Need {
   return { role: needs, name: needs === "operate" || needs === "admin" ? "*" : undefined };
 }
 
-/** A batch has status 200 even if the node had no leader for any of its requests. */
-function isDecided(sent: HttpRequestSent, response: SimHttpResponse): boolean {
-  return resultsOf(sent, response).some(({ status, body }) => status !== 307 && body["code"] !== "no-leader");
+/**
+ * A batch has status 200 even if the node had no leader for any of its requests. Any other 503 shows that the
+ * request was authorized, which only a member that has missed the update may do, such as a deposed leader.
+ */
+function isDecided(sent: HttpRequestSent, response: SimHttpResponse, isOutdated: boolean): boolean {
+  return resultsOf(sent, response).some(
+    ({ status, body }) => status !== 307 && body["code"] !== "no-leader" && !(isOutdated && status === 503),
+  );
 }

@@ -129,7 +129,10 @@ export class TokenOperator {
       const response = yield* until(this.#http.attempt(sent, attemptMs));
       if (response === undefined) this.#inFlightUntil = scheduler.now + inFlightMaxMs;
       const isDone = response !== undefined && [200, 201, 404].includes(response.status);
-      if (isDone) return { body: response.body, isCertain: scheduler.now >= this.#inFlightUntil };
+      if (isDone) {
+        this.#model.revision = Number(response.headers["holdfast-revision"]);
+        return { body: response.body, isCertain: scheduler.now >= this.#inFlightUntil };
+      }
       // A 409 means that some member has not yet reported token support.
       if (response !== undefined && response.status !== 409 && !isUndecided(response))
         throw new Violation("tokens-are-set", JSON.stringify(response.body));
