@@ -6,7 +6,7 @@ import type { HistoryClaimView, HistoryView } from "../../api/types.ts";
 import { viewOf } from "../../clients/typescript/cli-values.ts";
 import { mustSucceed } from "../api-failure.ts";
 import { CliError, exitCodes } from "../exit-codes.ts";
-import type { ApiResponse, HttpClient } from "../http-client.ts";
+import type { ApiRequest, ApiResponse, HttpClient } from "../http-client.ts";
 import type { Caveats } from "./caveats.ts";
 
 export type NameFilter = { readonly name: string } | { readonly prefix: string };
@@ -36,7 +36,7 @@ export async function preferLeader(client: HttpClient): Promise<void> {
     .catch(() => undefined);
 }
 
-/** Returns the first page with the live claims, or undefined if the node runs release 0.4.0 or keeps no history. */
+/** Returns the first page with the live claims, or undefined if the node runs release 0.4.0. */
 export async function fetchLivePage(
   { client, parameters }: HistoryRun,
   limit: number,
@@ -46,7 +46,18 @@ export async function fetchLivePage(
     live: "true",
     limit: String(Math.min(limit, pageItems)),
   });
-  return viewOf<HistoryView>(await client.request({ method: "GET", path }));
+  return viewOf<HistoryView>(await requestHistory(client, { method: "GET", path }));
+}
+
+/** Tries the other nodes if the first one has its history disabled. */
+export async function requestHistory(client: HttpClient, request: ApiRequest): Promise<ApiResponse> {
+  const first = await client.request(request);
+  if (first.status !== 404 || !first.text.includes("node.historyBytes")) return first;
+  await client.learnMembers();
+  const isEnough = ({ status }: ApiResponse): boolean => status === 200;
+  return client.plain
+    .request({ ...request, pollMs: 0, isEnough, timeoutMs: otherNodesMs })
+    .catch(() => first);
 }
 
 /** Passes up to `limit` finished claims to `take`, newest first. Returns true if there may be more. */

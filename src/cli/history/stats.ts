@@ -5,7 +5,7 @@ import { trimName } from "../../base/trim-name.ts";
 import { mustSucceed } from "../api-failure.ts";
 import { age } from "../messages.ts";
 import type { TableRow } from "../output.ts";
-import { type HistoryRun, pageItems, pathWith, readClaims } from "./pages.ts";
+import { type HistoryRun, pageItems, pathWith, readClaims, requestHistory } from "./pages.ts";
 import { type NameStats, RecordStats } from "./record-stats.ts";
 
 type StatsItem = NameStats & Partial<NameStatsView>;
@@ -34,13 +34,13 @@ export async function statsByName(run: HistoryRun, limit: number | undefined): P
   );
 }
 
-/** Returns undefined if the node runs release 0.4.0 or keeps no history. */
+/** Returns undefined if the node runs release 0.4.0, or if none keeps a history. */
 async function fetchTotals(
   { client, parameters }: HistoryRun,
   live: string,
 ): Promise<HistoryStatsView | undefined> {
   const path = pathWith("/v1/history/stats", { ...parameters, live, limit: String(pageItems) });
-  const response = await client.request({ method: "GET", path, pollMs: searchMs });
+  const response = await requestHistory(client, { method: "GET", path, pollMs: searchMs });
   return response.status === 404 ? undefined : mustSucceed<HistoryStatsView>(response).body;
 }
 

@@ -103,7 +103,7 @@ export interface NameFilter {
   readonly wantsAll: (start: string) => boolean;
 }
 
-/** The node's applied state, and its clocks now. */
+/** The node's applied state and cluster time. Its live claims count as lasting until `wallMs`. */
 export interface Present {
   readonly state: ReadableState;
   readonly clusterTimeMs: number;

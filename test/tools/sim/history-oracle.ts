@@ -51,6 +51,8 @@ export class HistoryOracle {
   readonly #claims = new Map<string, KnownClaim>();
   /** The entries that some member skipped. It can only estimate when their requests were made. */
   readonly #skipped: { readonly afterRevision: number; readonly throughRevision: number }[] = [];
+  /** The entries at which the clocks had drifted apart again. A journal remembers only the recent ones. */
+  readonly #drifts: Moment[] = [];
   readonly #hasSkew: boolean;
 
   /** With `hasSkew`, leaders' clocks differ so much that the times of a gap say nothing about its claims. */
@@ -60,6 +62,9 @@ export class HistoryOracle {
 
   /** Call once per entry. */
   recordApplied({ revision, clusterTimeMs: at, wallMs, changes, standbys }: AppliedChanges): void {
+    const last = this.#drifts.at(-1);
+    if (last === undefined || Math.abs(wallMs - at - (last.wallMs - last.at)) > toleranceMs / 4)
+      this.#drifts.push({ revision, at, wallMs });
     for (const { claim, state } of changes) {
       const { id, requested, enqueuedRevision, grant, end } = claim;
       if (requested.length === 0) continue;
@@ -148,6 +153,7 @@ export class HistoryOracle {
     if (waitEnd?.revision === request.revision) return [request.wallMs, request.wallMs];
     const latestMs = (waitEnd ?? state).wallMs;
     const wallMs = Math.min(request.wallMs, latestMs);
+    if (request.revision < (this.#drifts.at(-100)?.revision ?? 0)) return [0, latestMs];
     if (!isInGap({ gaps: this.#skipped }, request.revision))
       return [wallMs - toleranceMs, wallMs + toleranceMs];
     return [0, this.#hasSkew ? latestMs : wallMs + toleranceMs];
@@ -155,8 +161,11 @@ export class HistoryOracle {
 
   /** Returns the matching claims that the result does not declare as possibly missing. */
   #promised(question: Question, { gaps, mayOmitLive }: Coverage): readonly KnownClaim[] {
-    const { journal, query } = question;
-    const hidden = this.#hasSkew && query.sinceWallMs > 0 ? readAll(journal, { fence: 0 }).gaps : [];
+    const { journal, others, query } = question;
+    const hidden =
+      this.#hasSkew && query.sinceWallMs > 0
+        ? [journal, ...others].flatMap((one) => readAll(one, { fence: 0 }).gaps)
+        : [];
     const declared = { gaps: [...gaps, ...hidden] };
     return this.#matching(question, "certainly").filter(({ end }) =>
       end === undefined ? mayOmitLive !== true : !isInGap(declared, end.revision),
@@ -212,7 +221,10 @@ export class HistoryOracle {
             (total, claim) => total + claim.names.filter(isWanted).length * measures[field](claim, state.now),
             0,
           );
-        const isLowerBound = field === "refusals" ? summary.mayOmitRefusals : isSampled;
+        const isLowerBound =
+          field === "refusals"
+            ? summary.mayOmitRefusals || (this.#hasSkew && query.sinceWallMs > 0)
+            : isSampled;
         const least = isLowerBound ? 0 : sum(promised);
         // A member that skipped a standby's request may not know that it was one.
         const most = sum(

@@ -176,7 +176,7 @@ describe("GET /v1/history/stats", () => {
 });
 
 describe("the live claims", () => {
-  it("are listed on request, on the first page, without the names that the token may not read", async () => {
+  it("are listed on request, on the first page, if readable, and even if the client's clock is ahead", async () => {
     const history = new MemoryFolder().open(10_000_000);
     const other = await serve(server.node, { http: { access: () => securedAccess, history: () => history } });
     const { sessionId } = (await send(firstToken, "POST", "/v1/sessions", {})).body;
@@ -187,9 +187,9 @@ describe("the live claims", () => {
         "live"
       ];
 
-    const found = await Promise.all(["live=true", "", "live=true&cursor=1.0"].map(get)).finally(() =>
-      other.server.close(),
-    );
+    const found = await Promise.all(
+      [`live=true&at=${new Date(Date.now() + 60_000).toISOString()}`, "", "live=true&cursor=1.0"].map(get),
+    ).finally(() => other.server.close());
 
     expect(found).toMatchObject([[{ state: "held", resources: [{ lock: "a/live" }] }], undefined, undefined]);
   });

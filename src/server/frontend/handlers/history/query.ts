@@ -8,6 +8,8 @@ import { invalid } from "../render/problems.ts";
 
 const limitMax = 1_000;
 const defaultLimit = 100;
+/** A client whose clock is ahead must still find the live claims at what it takes for the present. */
+const clientAheadMs = 300_000;
 
 export function parseQuery(parameters: HistoryRequest, caller: Caller, present: () => Present): HistoryQuery {
   const { name, at, since = at, until = at, token, fence, latest, cursor } = parameters;
@@ -79,7 +81,7 @@ export function presentOf(node: HoldfastNode): Present {
   const { state } = node.staleView();
   const clusterTimeMs =
     node.leaderView()?.clusterTimeMs ?? state.now + currentUntilMs(node, wallMs) - state.wallMs;
-  return { state, clusterTimeMs, wallMs };
+  return { state, clusterTimeMs, wallMs: wallMs + clientAheadMs };
 }
 
 /** Returns the wall time up to which the node is known to have applied every committed entry. */
