@@ -1,8 +1,9 @@
 /** Tests `holdfast history` against a cluster of real processes. */
 import { rmSync } from "node:fs";
 import { join } from "node:path";
-import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest";
 import type { HistoryView } from "../../src/api/types.ts";
+import { createHoldfast } from "../../src/index.ts";
 import { commandLine, run } from "../cli/process.ts";
 import { bodyOf, Cluster, type ClusterNode, holdfast } from "../support/cluster.ts";
 import { until } from "../support/wait.ts";
@@ -85,31 +86,15 @@ describe("holdfast history", () => {
   });
 
   it("ranks the bottleneck first, lists its waiter under a prefix, and keeps JSON per name", async () => {
-    const { url } = await cluster.leader();
-    const post = async (path: string, body: object) => {
-      const request = {
-        method: "POST",
-        headers: { "content-type": "application/json" },
-        body: JSON.stringify(body),
-      };
-      return (await (await fetch(url + path, request)).json()) as { readonly sessionId: string };
-    };
-    const open = async () => (await post("/v1/sessions", { ttlMs: 300_000 })).sessionId;
-    const [worker, holder, waiter] = [await open(), await open(), await open()];
-    await Promise.all(
-      Array.from({ length: 101 }, (_, i) =>
-        post("/v1/claims", { sessionId: worker, lock: `shop/orders/${i}` }),
-      ),
+    const options = { endpoints: cluster.nodes.map(({ url }) => url), ttlMs: 300_000 };
+    const [holder, waiter] = [createHoldfast(options), createHoldfast(options)];
+    onTestFinished(() => waiter.close().then(() => holder.close()));
+    await Promise.all(Array.from({ length: 101 }, (_, i) => holder.withLock(`shop/orders/${i}`, () => {})));
+    await holder.lock("shop/stock");
+    void waiter.lock("shop/stock").catch(() => undefined);
+    await until(async () =>
+      (await cli("show", "shop/stock", "-o", "json")).stdout.includes('"queueLength":1'),
     );
-    await fetch(`${url}/v1/sessions/${worker}`, { method: "DELETE" });
-    for (const sessionId of [holder, waiter])
-      await post("/v1/claims", {
-        sessionId,
-        lock: "shop/stock",
-        waitMs: 300_000,
-        pollMs: 0,
-        onDisconnect: "keep",
-      });
 
     const text = await cli("history", "shop/", "--stats");
     const json = await cli("history", "shop/", "--stats", "-o", "json");

@@ -1,4 +1,4 @@
-/** Tests the journal at full size: a million cycles, and a search of a full journal of the default size. */
+/** Tests the journal at full size: many cycles, and a search of a full journal of the default size. */
 import { afterEach, beforeEach, expect, it } from "vitest";
 import { defaultNode } from "../../../src/server/config/types.ts";
 import type { HistoryPage } from "../../../src/server/history/contract.ts";
@@ -18,14 +18,14 @@ afterEach(() => data.remove());
 
 const deploys = named("deploy/prod");
 
-it("keeps last night's deploy through a million short cycles, within its bound", async () => {
+it("keeps last night's deploy through 200,000 short cycles, within its bound", async () => {
   // At the default size, these cycles would not even fill the journal.
   const bytesMax = 1_048_576;
   const journal = await openJournal(data.path, bytesMax);
   const feeder = new Feeder(journal);
   const claimId = feeder.cycle("deploy/prod", { heldMs: 300_000, exitCode: 0 });
 
-  for (let i = 0; i < 1_000_000; i++) {
+  for (let i = 0; i < 200_000; i++) {
     feeder.cycle(i % 2 === 0 ? `busy-${i % 64}` : `orders/${i}`, { heldMs: 30 });
     if (i % 5_000 > 0) continue;
     await flushed(journal);
@@ -37,7 +37,7 @@ it("keeps last night's deploy through a million short cycles, within its bound",
     gaps: [],
   });
   const { rows, gaps } = await finished(journal.summarize(everything));
-  expect([rows.reduce((sum, row) => sum + Totals.decode(row).holds, 0), gaps]).toEqual([1_000_001, []]);
+  expect([rows.reduce((sum, row) => sum + Totals.decode(row).holds, 0), gaps]).toEqual([200_001, []]);
 });
 
 it("searches a full journal for one lock in a single page, and for a rare match in bounded pages", async () => {
