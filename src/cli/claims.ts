@@ -167,10 +167,10 @@ async function sendDecisive(client: HttpClient, request: ApiRequest): Promise<Ap
 }
 
 async function sendAsStandby(client: HttpClient, request: ApiRequest): Promise<ApiResponse> {
-  if (request.method !== "POST") return sendDecisive(client, request);
-  const response = await sendDecisive(client, { ...request, body: { ...request.body, standby: true } });
+  const response = await sendDecisive(client, request);
+  if (request.method !== "POST" || response.status !== 422) return response;
   // A node before 0.5.0 rejects the field.
-  return response.status === 422 ? sendDecisive(client, request) : response;
+  return sendDecisive(client, { ...request, body: { ...request.body, standby: undefined } });
 }
 
 function checkLive(session: ClientSession): ClientSession {

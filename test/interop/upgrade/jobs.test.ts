@@ -31,7 +31,7 @@ it(`a monitored job runs during an upgrade from ${release}`, async ({ skip }) =>
     await node?.stop();
     node?.start({ program: [program] });
     await cluster.ready(node as typeof leader);
-    if (node === leader) await holdfast(["cluster", "transfer-leadership", leader.id], cluster.urls);
+    if (node === leader) await holdfast(["cluster", "transfer-leadership", "--to", leader.id], cluster.urls);
   }
 
   await eventually(
