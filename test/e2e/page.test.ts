@@ -444,6 +444,7 @@ describe.skipIf(program === undefined)("the status page in a browser", () => {
       expect.stringMatching(/^ok\/0\/0ok/),
     ]);
     expect(await page.evaluate(fitsViewport)).toBe(true);
+    expect((await jobs.getByText("U+202E", { exact: true }).boundingBox())?.width).toBeGreaterThan(20);
     await page.getByRole("link", { name: "All 1,000 jobs" }).click();
     const names = new Set<string>();
     for (let pages = 1; pages <= 10; pages++) {

@@ -70,7 +70,7 @@ input { width: 100%; }
 button { cursor: pointer; font-weight: 600; white-space: nowrap; }
 h1 { font-size: 1.5rem; line-height: 1.25; margin: 0.75rem 0 0.25rem; overflow-wrap: anywhere; white-space: pre-wrap; }
 h1.long { font-size: 1rem; }
-.unseen { position: absolute; width: 1px; height: 1px; overflow: hidden; clip-path: inset(50%); }
+.visually-hidden { position: absolute; width: 1px; height: 1px; overflow: hidden; clip-path: inset(50%); }
 h1:focus { outline: none; }
 h2 { font-size: 1rem; margin: 0 0 0.4rem; }
 section, .panel { background: var(--panel); border: 1px solid var(--line); border-radius: 8px; padding: 0.75rem 1rem; margin: 0 0 1rem; min-width: 0; }

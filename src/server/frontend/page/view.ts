@@ -81,7 +81,7 @@ export function pageOf(state: PageState): readonly Tree[] {
       "main",
       {},
       location.kind === "overview" || location.kind === "find"
-        ? part("h1", { class: "unseen" }, location.kind === "find" ? "Locks" : "Cluster status")
+        ? part("h1", { class: "visually-hidden" }, location.kind === "find" ? "Locks" : "Cluster status")
         : undefined,
       part(
         "div",
