@@ -23,6 +23,7 @@ class Application {
   readonly runs = [0];
   readonly running = new Map<Form, Instance>();
   readonly #scene: Scene;
+  readonly #instances: Instance[] = [];
 
   constructor(scene: Scene) {
     this.#scene = scene;
@@ -31,6 +32,7 @@ class Application {
   async start(): Promise<Instance> {
     const { client } = await this.#scene.client({ handlesSigterm: true });
     const instance: Instance = { client, isStopping: false, stopsIn: undefined };
+    this.#instances.push(instance);
     const handlers = new Map<number, (event: Reply) => void>();
     client.onEvent = (event) => handlers.get(event.id)?.(event);
     const repeat = async (via: Form): Promise<void> => {
@@ -41,12 +43,19 @@ class Application {
         const { error, message } = await reply;
         if (error === undefined && via === "once") this.runs[job + 1] ??= 0;
         if (error !== undefined && !instance.isStopping) return void this.faults.push(`${via}: ${message}`);
-        // Otherwise the instance that ran a job would always be the first to request the next one.
-        if (via === "once") await pause(Math.random() * 2 * workMs);
+        // Otherwise the instance that ran a job could always be the first to request the next one.
+        while (via === "once" && this.#isJobReservedBeside(instance)) await pause(workMs / 4);
       }
     };
     for (const via of ["lock", "once", "elect"] as const) void repeat(via);
     return instance;
+  }
+
+  #isJobReservedBeside(instance: Instance): boolean {
+    return this.#instances.some(
+      (other) =>
+        other !== instance && other.stopsIn === "once" && !other.isStopping && !other.client.hasExited,
+    );
   }
 
   async #handleEvent(instance: Instance, via: Form, job: number, { id, event }: Reply): Promise<void> {

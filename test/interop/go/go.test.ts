@@ -16,7 +16,7 @@ import { createGoProject, goEnvironment, goModule, goSkipReason } from "./go.ts"
 
 let cluster: Cluster;
 
-function go(...args: readonly string[]): Promise<unknown> {
+function go(...args: readonly string[]) {
   return startFile("go", args, { environment: goEnvironment, cwd: goModule }).ended;
 }
 
@@ -57,7 +57,8 @@ describe.skipIf(goSkipReason !== undefined)("the Go client", () => {
   });
 
   it.concurrent("passes go test", async () => {
-    expect(await go("test", "-count=1", "-parallel=32", "-timeout=2m", "./...")).toMatchObject({ code: 0 });
+    const { code, stdout, stderr } = await go("test", "-count=1", "-parallel=32", "-timeout=2m", "./...");
+    expect(code, stdout + stderr).toBe(0);
   }, 300_000);
 
   it.concurrent("installs from a clone, as the manual describes", async () => {
