@@ -89,7 +89,13 @@ const layers: Readonly<Record<string, Layer>> = {
   },
   "server/identity": {
     pure: false,
-    imports: ["base", "server/config/token-template.ts", "server/config/types.ts", "server/storage/files.ts"],
+    imports: [
+      "core/codec/message.ts",
+      "base",
+      "server/config/token-template.ts",
+      "server/config/types.ts",
+      "server/storage/files.ts",
+    ],
     packages: ["node:", "fast-jwt"],
   },
   "server/transport": {
@@ -130,6 +136,7 @@ const layers: Readonly<Record<string, Layer>> = {
   "server/metrics": {
     pure: false,
     imports: [
+      "server/identity/contract.ts",
       "base",
       "server/node",
       "api/errors.ts",
