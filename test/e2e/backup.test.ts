@@ -185,6 +185,8 @@ it("`recover` builds a backup from the surviving directories and reports which m
       missing: [expect.stringMatching(/^n1@/)],
       directories: [{ node: "n1", verdict: "damaged" }, { verdict: "sound" }, { verdict: "sound" }],
     });
+    const { revision, directories } = JSON.parse(both.stdout);
+    expect(revision).toBe(Math.max(...directories.map(({ index }: { index: number }) => index)));
     expect(JSON.parse(alone.stdout)).toMatchObject({
       isWhole: false,
       missing: [/^n1@/, /^n2@/].map((id) => expect.stringMatching(id)),

@@ -44,7 +44,8 @@ async function startWith(
   files: SnapshotFiles,
   before: number,
 ): Promise<TrialStart> {
-  const directory = await openDataDirectory({ ...target, entriesBefore: before, isStreamed: true });
+  // Not streamed, because `salvage.ts` applies the loaded entries.
+  const directory = await openDataDirectory({ ...target, entriesBefore: before });
   if (directory.kind === "new") return { directory, start: undefined };
   const scope = { clusterId: directory.identity.clusterId ?? "" };
   const { restored } = directory.storage;
