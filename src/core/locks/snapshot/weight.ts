@@ -5,7 +5,7 @@
 import { claimTextLength, sessionTextLength } from "../memory-usage.ts";
 import type { Claim, ReadableState } from "../records.ts";
 
-/** A state of this weight takes about 20 ms. */
+/** A state of this weight takes about 20 ms, or twice that if it consists of ended claims. */
 export const smallWeightMax = 5_000;
 
 /** Strings of this length take as long as one record. */
