@@ -1091,7 +1091,7 @@ export const mutants: readonly Mutant[] = [
         'else if (still.state !== "waiting") respond(still, view);\n      else exchange.reject("wait-timeout", "It was not free.", { claimId: id, reason: "held", blockedBy: [] });',
       ],
     ],
-    killedBy: ["truth-cause", "no-ghost-grants"],
+    killedBy: ["truth-cause", "no-ghost-grants", "I4-one-end"],
   },
   {
     name: "the reported lease has no safety margin",
