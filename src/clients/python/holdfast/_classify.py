@@ -75,7 +75,7 @@ def classify(response: Response, cluster_id: str, has_prefix: bool) -> Reply:
 
 def _parse(text: bytes) -> Json | None:
     try:
-        body = json.loads(text)
+        body = json.loads(text.decode())
     except ValueError as error:
         reraise_if_from_handler(error)
         return None

@@ -34,6 +34,9 @@ def now() -> float:
     """
     global _offsets
     ahead, missed = _offsets
+    monotonic = _monotonic()
+    if abs(time.time() - monotonic - ahead) <= _JUMP_SECONDS_MIN:
+        return monotonic + missed
     monotonic, wall = _read_both()
     jump = wall - monotonic - ahead
     if abs(jump) > _JUMP_SECONDS_MIN:

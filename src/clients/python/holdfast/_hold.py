@@ -355,7 +355,7 @@ class LockState:
         self.acquirer, self.runtime, self.hooks, self.target = acquirer, runtime, hooks, target
         self.holds: dict[Hold, None] = {}  # Held or waiting, oldest first.
         self.lost = AwaitableEvent()  # For callers that read `lost` before the grant. Any loss sets it.
-        self.last = Hold(self)
+        self.last: Hold | None = None
         self.unpaired: list[Hold] = []  # Holds that no `with` statement or ExitStack will release.
         self.unpaired_exits = 0
         self.is_guard = False  # A guard lock reports no outcome.

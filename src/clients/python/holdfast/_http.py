@@ -111,6 +111,8 @@ class _Connection:
         self.used_at = 0.0
         self.is_reusable = False
         self._url = urllib.parse.urlsplit(origin)
+        host = self._url.netloc.rpartition("@")[2]
+        self._host_line = f"host: {host if host.isascii() else host.encode('idna').decode()}"
         self._buffer = bytearray()
         self._tick: Tick = _never
         _connections.add(self)
@@ -124,13 +126,12 @@ class _Connection:
     def exchange(self, request: Request, tick: Tick) -> Response:
         self._tick = tick
         stream = self._socket or self._open()
-        host = self._url.netloc.rpartition("@")[2]
         lines = [
             f"{request.method} {self._url.path}{request.path} HTTP/1.1",
-            f"host: {host if host.isascii() else host.encode('idna').decode()}",
+            self._host_line,
             f"user-agent: Python-holdfast/{__version__}",
             f"content-length: {len(request.body)}",
-            *(f"{name}: {value}" for name, value in request.headers.items()),
+            *map(": ".join, request.headers.items()),
         ]
         unsent = "\r\n".join(lines).encode() + b"\r\n\r\n" + request.body
         while unsent:
@@ -193,12 +194,12 @@ class _Connection:
             self._tick()
 
     def _read_response(self) -> Response:
-        version, status, *_ = self._read_line().split(" ")
+        version, code, *_ = self._read_line().split(" ")
         if not version.startswith("HTTP/1."):
             raise ValueError("invalid status line")
-        headers = self._read_headers()
+        status, headers = int(code), self._read_headers()
         self.is_reusable = version == "HTTP/1.1" and "close" not in headers.get("connection", "").lower()
-        if int(status) < 200 or int(status) in (204, 304):
+        if status < 200 or status in (204, 304):
             body = b""
         elif "chunked" in headers.get("transfer-encoding", "").lower():
             body = self._read_chunks()
@@ -209,7 +210,7 @@ class _Connection:
             while self._receive():
                 pass
             body = self._read(len(self._buffer))
-        return Response(int(status), headers, body)
+        return Response(status, headers, body)
 
     def _read_headers(self) -> dict[str, str]:
         # The headers have usually arrived in full, and splitting them at once is much faster.
@@ -218,10 +219,10 @@ class _Connection:
             lines = list(iter(self._read_line, ""))
         else:
             lines = self._read(end + 4).decode("latin-1").split("\r\n")[:-2]
-        fields = [line.partition(":") for line in lines]
-        headers = {name.lower(): value.strip() for name, _, value in fields}
+        fields = list(map(_parse_field, lines))
+        headers = dict(fields)
         if len(headers) < len(fields) and "content-length" in headers:
-            lengths = (value for name, _, value in fields if name.lower() == "content-length")
+            lengths = (value for name, value in fields if name == "content-length")
             headers["content-length"] = ",".join(lengths)
         return headers
 
@@ -264,6 +265,13 @@ class _Connection:
         return bool(data)
 
 
+@functools.lru_cache(maxsize=64)  # Most lines are the same in every response.
+def _parse_field(line: str) -> tuple[str, str]:
+    name, _, value = line.partition(":")
+    return name.lower(), value.strip()
+
+
+@functools.lru_cache(maxsize=64)
 def _parse_length(value: str) -> int:
     """Repeated lengths must agree (RFC 9112 §6.3)."""
     first, *others = {each.strip() for each in value.split(",")}

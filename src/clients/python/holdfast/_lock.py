@@ -48,13 +48,13 @@ class Lock:
         self._state = LockState(self, runtime, hooks, target)
 
     @property
-    def _hold(self) -> Hold:
+    def _live_hold(self) -> Hold | None:
         own = [hold for hold in registry.of(current_caller()) if hold._state is self._state and hold.fence]
-        return (
-            own[-1]
-            if own
-            else next((hold for hold in list(self._state.holds) if hold.fence), self._state.last)
-        )
+        return own[-1] if own else next((hold for hold in list(self._state.holds) if hold.fence), None)
+
+    @property
+    def _hold(self) -> Hold:
+        return self._live_hold or self._state.last or Hold(self._state)
 
     @property
     def fence(self) -> int | None:
@@ -66,8 +66,8 @@ class Lock:
 
     @property
     def lost(self) -> AwaitableEvent:
-        hold = self._hold
-        return self._state.lost if hold is self._state.last else hold.lost
+        hold = self._live_hold
+        return self._state.lost if hold is None or hold is self._state.last else hold.lost
 
     @property
     def note(self) -> str:

@@ -277,7 +277,8 @@ class SessionNodes:
         self._nodes = nodes
 
     def request(self, method: str, path: str, *args: Any, **options: Any) -> tuple[int, Json]:
-        return self._nodes.request(method, path, *args, **{**options, "cluster": self.cluster})
+        options["cluster"] = self.cluster
+        return self._nodes.request(method, path, *args, **options)
 
     def request_with(
         self, newer: Json | None, method: str, path: str, body: Json | None, **options: Any
@@ -290,10 +291,13 @@ class SessionNodes:
         return self.request(method, path, body, **options)
 
 
+_encoder = json.JSONEncoder(ensure_ascii=False, separators=(",", ":"))
+
+
 def encode_json(body: Json) -> bytes:
     """Encodes as UTF-8. With ASCII escapes, the server would join two lone surrogates into one character."""
     try:
-        return json.dumps(body, ensure_ascii=False).encode()
+        return _encoder.encode(body).encode()
     except UnicodeEncodeError as error:
         text = f"A string contains the surrogate {error.object[error.start]!a}, which UTF-8 cannot encode."
         raise HoldfastError("invalid", text) from None
