@@ -34,11 +34,15 @@ export function isClaimId(text: string): boolean {
   return claimId.test(text);
 }
 
+/** Matches most names in one pass, and only valid ones. */
+const plainName = /^[A-Za-z0-9][\w.:-]*(?:\/[\w-][\w.:-]*)*$/;
+
 /**
  * Returns the validation error for a lock name, or undefined if the name is valid. The message is worded so
  * that it can be appended to a field name.
  */
 export function lockNameErrorOf(name: string): string | undefined {
+  if (name.length <= 256 && plainName.test(name)) return undefined;
   if (name === "") return "must not be empty";
   if (!isWellFormed(name)) return "must be well-formed Unicode (it contains a lone surrogate)";
   if (utf8Length(name) > lockNameBytesMax) return `must be at most ${lockNameBytesMax} bytes of UTF-8`;
@@ -105,6 +109,7 @@ export function utf8Length(text: string): number {
  */
 export function decodePathPart(raw: string): string | undefined {
   if (!/^[\x21-\x7e]*$/.test(raw)) return undefined;
+  if (!raw.includes("%")) return raw;
   try {
     return decodeURIComponent(raw);
   } catch {

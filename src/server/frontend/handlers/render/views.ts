@@ -64,8 +64,12 @@ export function holdMetadataView(sessionRef: string, metadata: Metadata): WireMe
   );
 }
 
+/** The grants of one batch share their time, and formatting it is slow. */
+let lastTime = { wallMs: Number.NaN, text: "" };
+
 export function wallTime(wallMs: number): string {
-  return new Date(wallMs).toISOString();
+  if (wallMs !== lastTime.wallMs) lastTime = { wallMs, text: new Date(wallMs).toISOString() };
+  return lastTime.text;
 }
 
 /** Names the token that opened a session. Unlike the label, a client cannot choose it. */
