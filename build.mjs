@@ -171,8 +171,14 @@ function declarationOf(path) {
 }
 
 const compiler = join(root, "node_modules/typescript/bin/tsc");
-const options = ["-p", "tsconfig.build.json", "--incremental", "--tsBuildInfoFile", "dist/.tsbuildinfo"];
-execFileSync(process.execPath, [compiler, ...options], { cwd: root, stdio: "inherit" });
+// The status page is a project of its own, so that only its code sees the DOM's types.
+for (const [name, project] of Object.entries({
+  node: "tsconfig.build.json",
+  page: "src/server/frontend/page",
+})) {
+  const options = ["-p", project, "--incremental", "--tsBuildInfoFile", `dist/.${name}.tsbuildinfo`];
+  execFileSync(process.execPath, [compiler, ...options], { cwd: root, stdio: "inherit" });
+}
 
 const output = await bundle();
 const bundled = packagesOf(output.flatMap(({ moduleIds = [] }) => moduleIds));

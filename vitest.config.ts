@@ -42,6 +42,12 @@ export default defineConfig({
   test: {
     reporters: ["default", "./test/support/reporter.ts"],
     sequence: { sequencer: LongestFirst },
+    coverage: {
+      // The tests run the built modules, whose source maps lead back to src/.
+      include: ["dist/**/*.js"],
+      reporter: ["html", "json", "json-summary"],
+      reportOnFailure: true,
+    },
     projects: [
       // Mostly CPU-bound. The extra worker fills the time that some tests spend waiting for I/O.
       projectOf("quick", { maxWorkers: cores + 1 }),

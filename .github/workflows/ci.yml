@@ -40,10 +40,12 @@ jobs:
     # .ci/install installs Debian packages as root. Node.js 20 is the oldest supported version; it adds newer ones.
     container:
       image: node:20-bookworm
-      # Reaps the processes that tests orphan.
-      options: --init
+      # --init reaps the processes that tests orphan. The full run needs namespaces and loop devices, and overlay
+      # mounts need a /tmp that is not itself an overlay.
+      options: --init ${{ (github.event_name == 'schedule' || github.event_name == 'workflow_dispatch') && '--privileged --volume /dev:/dev --volume /tmp' || '' }}
     env:
       STAGE: ${{ matrix.stage }}
+      CI_TOOLS: /var/cache/holdfast-ci
     steps:
       - uses: actions/checkout@v6
         with:
@@ -55,8 +57,18 @@ jobs:
       - uses: mamba-org/setup-micromamba@v2
         with:
           init-shell: none
+      - id: week
+        run: echo "week=$(date +%G-%V)" >> "$GITHUB_OUTPUT"
+      # Only the stages that install tools may fill the cache.
+      - if: contains(fromJSON('["slow", "newest-node", "clients", "conformance", "chaos"]'), matrix.stage)
+        uses: actions/cache@v5
+        with:
+          path: |
+            /var/cache/holdfast-ci/*
+            !/var/cache/holdfast-ci/systemd
+          key: tools-${{ hashFiles('.ci/install') }}-${{ steps.week.outputs.week }}
       - if: github.event_name == 'push' || github.event_name == 'pull_request'
         run: .ci/run "$STAGE"
       # The seed comes from the run, so that every night tries new ones even if the sources have not changed.
       - if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
-        run: TEST_SEED=$((GITHUB_RUN_NUMBER * 100003 % 900000000)) .ci/run --full "$STAGE"
+        run: TEST_SEED=$((GITHUB_RUN_NUMBER * 100003 % 900000000)) .ci/run --full --strict "$STAGE"

@@ -21,7 +21,7 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { afterAll, beforeAll, expect, it } from "vitest";
 import type { Cluster } from "../support/cluster.ts";
-import { copyClone, expectPackageRuns } from "./packed.ts";
+import { expectPackageRuns, releaseFolder } from "./packed.ts";
 import { startShortCluster } from "./run-harness.ts";
 
 const root = fileURLToPath(new URL("../..", import.meta.url));
@@ -49,10 +49,7 @@ function npm(folder: string, ...args: readonly string[]): string {
 beforeAll(async () => {
   cluster = await startShortCluster({ inProcess: true, size: 1 });
   directory = mkdtempSync(join(tmpdir(), "holdfast-package-"));
-  const clone = join(directory, "clone");
-  copyClone(clone);
-  execFileSync(process.execPath, ["release.mjs", "--no-archive", "--no-java"], { cwd: clone, stdio: "pipe" });
-  const file = join(clone, `release/holdfast-${manifest.version}.tgz`);
+  const file = join(releaseFolder(directory, "--no-archive"), `holdfast-${manifest.version}.tgz`);
   project = join(directory, "project");
   installed = join(project, "node_modules/holdfast");
   mkdirSync(project);

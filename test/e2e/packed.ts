@@ -2,6 +2,7 @@
  * Helpers for testing the package as users would use it: build it from a clone, and run programs in a project
  * where it is installed.
  */
+import { execFileSync } from "node:child_process";
 import { cpSync, symlinkSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import { expect } from "vitest";
@@ -17,6 +18,16 @@ export function copyClone(to: string): void {
   const excluded = new Set(["node_modules", ".git", ".artifacts", ".holdfast-dev", "release"]);
   cpSync(root, to, { recursive: true, filter: (path) => !excluded.has(basename(path)) });
   symlinkSync(join(root, "node_modules"), join(to, "node_modules"));
+}
+
+/** Returns the folder with the release files. `.ci/run` builds them once; otherwise they are built below `directory`. */
+export function releaseFolder(directory: string, ...flags: readonly string[]): string {
+  const shared = process.env["TEST_RELEASE"];
+  if (shared) return shared;
+  const clone = join(directory, "clone");
+  copyClone(clone);
+  execFileSync(process.execPath, ["release.mjs", "--no-java", ...flags], { cwd: clone, stdio: "pipe" });
+  return join(clone, "release");
 }
 
 const esModule = `

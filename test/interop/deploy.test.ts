@@ -2,26 +2,16 @@
  * Runs the commands from the deployment guide and its follow-up pages on several simulated hosts. The tests share
  * one cluster, and each continues where the previous one ended.
  */
-import { execFileSync } from "node:child_process";
-import { copyFileSync, readdirSync, readFileSync } from "node:fs";
+import { copyFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { copyClone } from "../e2e/packed.ts";
-import { root } from "../support/root.ts";
+import { releaseFolder } from "../e2e/packed.ts";
 import { temporaryDirectory } from "../support/temporary-directory.ts";
 import { canCreateHosts, Host } from "./hosts.ts";
+import { archiveName as archive, blocksOf } from "./runbooks.ts";
 
 const canRun = canCreateHosts && Reflect.get(process.config.variables, "node_shared") !== true;
 if (!canRun) console.warn("The deployment guide is tested only as root, with a Node.js from nodejs.org.");
-
-/** Returns the shell blocks of the page's sections whose headings start as given. */
-function blocksOf(page: string, ...headings: readonly string[]): readonly string[] {
-  const sections = readFileSync(join(root, "docs/operations", page), "utf8").split(/^(?=## )/m);
-  const text = sections.filter((section) => headings.some((heading) => section.startsWith(heading))).join("");
-  const blocks = [...text.matchAll(/^```sh\n([^]*?)^```/gm)].map(([, block = ""]) => block);
-  expect(blocks).not.toEqual([]);
-  return blocks.map((block) => block.replaceAll("linux-x64", `linux-${process.arch}`));
-}
 
 /** Counts the commands that an operator types for three hosts. Chained commands and loops are not allowed. */
 function countCommands(blocks: readonly string[]): number {
@@ -39,8 +29,6 @@ function countCommands(blocks: readonly string[]): number {
 describe.skipIf(!canRun)("a cluster deployed by following the manual", { timeout: 180_000 }, () => {
   const temporary = temporaryDirectory();
   const hosts = new Map<number, Host>();
-  const { version } = JSON.parse(readFileSync(join(root, "package.json"), "utf8"));
-  const archive = `holdfast-${version}-linux-${process.arch}`;
   const install = `${archive}/bin/holdfast install`;
   let admin: Host;
 
@@ -100,11 +88,8 @@ describe.skipIf(!canRun)("a cluster deployed by following the manual", { timeout
     admin = await Host.start(temporary.path, "10.0.0.100");
     for (const number of [1, 2, 3, 4, 5, 6, 7])
       hosts.set(number, await Host.start(temporary.path, `10.0.0.${number}`, admin));
-    const clone = join(temporary.path, "clone");
-    copyClone(clone);
-    execFileSync("npm", ["run", "--silent", "release", "--", "--no-java"], { cwd: clone, stdio: "pipe" });
-    for (const name of readdirSync(join(clone, "release")))
-      if (name.endsWith(".tar.gz")) copyFileSync(join(clone, "release", name), join(admin.home, name));
+    const file = `${archive}.tar.gz`;
+    copyFileSync(join(releaseFolder(temporary.path), file), join(admin.home, file));
   }, 180_000);
 
   afterAll(async () => {

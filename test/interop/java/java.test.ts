@@ -43,30 +43,6 @@ async function lockOf(name: string): Promise<unknown> {
   return (await fetch(`${cluster.urls[0]}/v1/locks/${name}`)).json();
 }
 
-it("the Java client's POM has the package's version", () => {
-  const { version } = JSON.parse(readFileSync(join(root, "package.json"), "utf8")) as { version: string };
-
-  expect(/<version>(.*?)</.exec(readFileSync(join(javaProject, "pom.xml"), "utf8"))?.[1]).toBe(version);
-});
-
-it("the Java client's POM pins only plugin versions that were published", () => {
-  const pom = readFileSync(join(javaProject, "pom.xml"), "utf8").replace(/<profiles>.*<\/profiles>/s, "");
-  const resolved = pom.replace(
-    /\$\{(.*?)\}/g,
-    (_, name) => new RegExp(`<${name}>(.*?)<`).exec(pom)?.[1] ?? "",
-  );
-
-  const plugins = [...resolved.matchAll(/maven-(\w+)-plugin<\/artifactId>\s*<version>(.*?)</g)];
-
-  // Check Maven Central before changing this list: Debian packages versions that are not there.
-  expect(plugins.map(([, name, version]) => `${name} ${version}`)).toEqual([
-    "resources 3.3.0",
-    "compiler 3.10.1",
-    "surefire 2.22.2",
-    "jar 3.3.0",
-  ]);
-});
-
 describe.skipIf(skipReason !== undefined)("the Java client", () => {
   beforeAll(async () => {
     const folder = join(root, "test/interop/java");

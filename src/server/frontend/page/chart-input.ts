@@ -1,11 +1,10 @@
 /** Selects a timeline's bars by pointer and by keyboard. */
-import type { DomDocument, DomElement } from "./dom.ts";
 
 /** Calls `select` with the key of the bar that the user points at or focuses. */
-export function watchChart(document: DomDocument, select: (key: string) => void): void {
+export function watchChart(document: Document, select: (key: string) => void): void {
   for (const event of ["mouseover", "focusin"])
     document.addEventListener(event, ({ target }) => {
-      const key = target.closest("[data-bar]")?.getAttribute("data-bar");
+      const key = (target as Element).closest("[data-bar]")?.getAttribute("data-bar");
       if (typeof key === "string") select(key);
     });
   // A clicked bar stays selected, so that the pointer can cross other bars on its way to the details.
@@ -14,8 +13,8 @@ export function watchChart(document: DomDocument, select: (key: string) => void)
     if (typeof key === "string") select(key);
   });
   document.addEventListener("keydown", (event) => {
-    const next =
-      event.target.getAttribute("data-bar") === null ? undefined : neighborOf(event.target, event.key);
+    const target = event.target as SVGElement;
+    const next = target.hasAttribute("data-bar") ? neighborOf(target, event.key) : undefined;
     if (next === undefined) return;
     event.preventDefault();
     next.focus();
@@ -23,15 +22,15 @@ export function watchChart(document: DomDocument, select: (key: string) => void)
 }
 
 /** Left and right move within a row, up and down to the closest bar of the next row. */
-function neighborOf(bar: DomElement, key: string | undefined): DomElement | undefined {
+function neighborOf(bar: SVGElement, key: string): SVGElement | undefined {
   const rows = Array.from(bar.closest(".chart")?.querySelectorAll(".row") ?? [], (row) =>
-    Array.from(row.querySelectorAll("[data-bar]")),
+    Array.from(row.querySelectorAll<SVGElement>("[data-bar]")),
   );
   const at = rows.findIndex((row) => row.includes(bar));
   const own = rows[at] ?? [];
-  const distanceTo = (other: DomElement): number =>
+  const distanceTo = (other: SVGElement): number =>
     Math.abs(other.getBoundingClientRect().left - bar.getBoundingClientRect().left);
-  const closestIn = (row: readonly DomElement[] = []): DomElement =>
+  const closestIn = (row: readonly SVGElement[] = []): SVGElement =>
     row.toSorted((a, b) => distanceTo(a) - distanceTo(b))[0] ?? bar;
   switch (key) {
     case "ArrowLeft":

@@ -7,7 +7,6 @@ import type { ChangesView } from "../../../api/types.ts";
 import { watchChart } from "./chart-input.ts";
 import { advanceTimes } from "./clock.ts";
 import type { BannerContent } from "./components.ts";
-import type { DomDocument, DomWindow } from "./dom.ts";
 import { healthOf } from "./health.ts";
 import { HistoryCache } from "./history-cache.ts";
 import { type HttpGet, loadPageData } from "./load.ts";
@@ -15,9 +14,6 @@ import { hashOf, overview, type PageLocation, parseLocation } from "./location.t
 import { type PageData, PageLoadError } from "./model.ts";
 import { patch } from "./patch.ts";
 import { type PageState, pageOf, titleOf } from "./view.ts";
-
-declare const window: DomWindow;
-declare const document: DomDocument;
 
 const everyMs = 1_000;
 /**
@@ -286,7 +282,7 @@ function showDay(date: string): void {
 }
 
 function showLocation(): void {
-  const find = document.getElementById("find");
+  const find = document.querySelector<HTMLInputElement>("#find");
   const location = parseLocation(window.location.hash);
   if (find !== null && find !== document.activeElement)
     find.value = location.kind === "find" ? location.text : "";
@@ -294,16 +290,17 @@ function showLocation(): void {
 }
 
 document.addEventListener("input", ({ target }) => {
-  if (target.id === "find") search(target.value);
+  if (target instanceof HTMLInputElement && target.id === "find") search(target.value);
 });
 document.addEventListener("submit", (event) => {
   event.preventDefault();
-  if (event.target.id === "period") return showDay(document.getElementById("day")?.value ?? "");
-  const claimId = event.target.getAttribute("data-claim");
-  const reason = document.getElementById("reason");
+  const form = event.target as HTMLFormElement;
+  if (form.id === "period") return showDay(document.querySelector<HTMLInputElement>("#day")?.value ?? "");
+  const claimId = form.getAttribute("data-claim");
+  const reason = document.querySelector<HTMLInputElement>("#reason");
   if (claimId !== null && reason !== null) void revoke(claimId, reason.value);
-  const secret = document.getElementById("secret");
-  if (event.target.id !== "token" || secret === null) return;
+  const secret = document.querySelector<HTMLInputElement>("#secret");
+  if (form.id !== "token" || secret === null) return;
   token = secret.value.trim();
   secret.value = "";
   historyCache.clear();

@@ -2,31 +2,30 @@
  * Patches a DOM subtree to match a virtual tree, leaving unchanged nodes untouched. The text selection, typed
  * input and keyboard focus are preserved, even when their row moves.
  */
-import type { DomDocument, DomElement, DomNode } from "./dom.ts";
 import type { Tree, VirtualElement } from "./vdom.ts";
 
 const elementType = 1;
 const textType = 3;
 const svgTags: ReadonlySet<string> = new Set(["svg", "g", "rect", "line", "circle", "text"]);
 
-export function patch(document: DomDocument, parent: DomElement, trees: readonly Tree[]): void {
+export function patch(document: Document, parent: Element, trees: readonly Tree[]): void {
   const focused = document.activeElement;
   patchChildren(document, parent, trees);
   // Moving an element drops its focus, so restore it.
   if (focused !== null && focused !== document.activeElement && focused.isConnected)
-    focused.focus({ preventScroll: true });
+    (focused as HTMLElement | SVGElement).focus({ preventScroll: true });
 }
 
-function patchChildren(document: DomDocument, parent: DomElement, trees: readonly Tree[]): void {
+function patchChildren(document: Document, parent: Element, trees: readonly Tree[]): void {
   const before = Array.from(parent.childNodes);
-  const keyed = new Map<string, DomNode>();
-  const others: DomNode[] = [];
+  const keyed = new Map<string, Node>();
+  const others: Node[] = [];
   for (const node of before) {
     const key = keyOf(node);
     if (key === null) others.push(node);
     else keyed.set(key, node);
   }
-  const kept = new Set<DomNode>();
+  const kept = new Set<Node>();
   const wanted = trees.map((tree) => {
     const key = typeof tree === "string" ? undefined : tree.attributes["data-key"];
     // Without a key, reuse the next unused node of the same kind. Skipped nodes are no longer on the page.
@@ -37,7 +36,7 @@ function patchChildren(document: DomDocument, parent: DomElement, trees: readonl
     kept.add(node);
     if (typeof tree === "string") {
       if (node.textContent !== tree) node.textContent = tree;
-    } else patchElement(document, node as DomElement, tree);
+    } else patchElement(document, node as Element, tree);
     return node;
   });
   for (const node of before) if (!kept.has(node)) parent.removeChild(node);
@@ -47,18 +46,18 @@ function patchChildren(document: DomDocument, parent: DomElement, trees: readonl
   });
 }
 
-function keyOf(node: DomNode): string | null {
-  return node.nodeType === elementType ? (node as DomElement).getAttribute("data-key") : null;
+function keyOf(node: Node): string | null {
+  return node.nodeType === elementType ? (node as Element).getAttribute("data-key") : null;
 }
 
-function isLike(node: DomNode, tree: Tree): boolean {
+function isLike(node: Node, tree: Tree): boolean {
   if (typeof tree === "string") return node.nodeType === textType;
   if (node.nodeType !== elementType) return false;
-  const { localName, id } = node as DomElement;
+  const { localName, id } = node as Element;
   return localName === tree.tag && id === (tree.attributes["id"] ?? "");
 }
 
-function createDomNode(document: DomDocument, tree: Tree): DomNode {
+function createDomNode(document: Document, tree: Tree): Node {
   if (typeof tree === "string") return document.createTextNode(tree);
   const { tag } = tree;
   return svgTags.has(tag)
@@ -66,11 +65,7 @@ function createDomNode(document: DomDocument, tree: Tree): DomNode {
     : document.createElement(tag);
 }
 
-function patchElement(
-  document: DomDocument,
-  element: DomElement,
-  { attributes, children }: VirtualElement,
-): void {
+function patchElement(document: Document, element: Element, { attributes, children }: VirtualElement): void {
   for (const name of element.getAttributeNames())
     if (!Object.hasOwn(attributes, name)) element.removeAttribute(name);
   for (const [name, value] of Object.entries(attributes))
