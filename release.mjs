@@ -1,12 +1,13 @@
 /**
  * Writes a release to `release/`: the npm package, its SBOM, a Linux archive that includes Node.js, the Python wheel and sdist, the Java
- * jars and POM, and their checksums. The archive gets the Node.js that runs this script, if that is portable; `--no-archive` skips it, and
+ * jars and POM, the Helm chart, and their checksums. The archive gets the Node.js that runs this script, if that is portable; `--no-archive` skips it, and
  * `--no-java` the Java files. The same sources, Node.js, Python and JDK give byte-identical files.
  */
 import { execFileSync, spawnSync } from "node:child_process";
 import { createHash } from "node:crypto";
 import {
   copyFileSync,
+  cpSync,
   existsSync,
   mkdirSync,
   mkdtempSync,
@@ -107,6 +108,14 @@ function maybeMakeArchive() {
   pack(name, `${name}.tar.gz`);
 }
 
+function makeChart() {
+  // Scripts install the npm package as `holdfast-*.tgz` or `*.tgz`, which this name must not match.
+  const file = `chart-holdfast-${version}.tar.gz`;
+  cpSync(join(root, "docs/deploy/helm"), join(place, "holdfast"), { recursive: true });
+  if (process.platform === "linux") pack("holdfast", file);
+  else run("tar", "-C", place, "-czf", join(release, file), "holdfast");
+}
+
 function maybeMakePythonPackages() {
   if (spawnSync("python3", ["-c", "import sys; sys.exit(sys.version_info < (3, 8))"]).status !== 0) {
     process.stderr.write("no Python wheel or sdist: python3 (3.8 or later) is not on the PATH\n");
@@ -132,6 +141,7 @@ try {
   mkdirSync(release);
   makePackage();
   if (!options["no-archive"]) maybeMakeArchive();
+  makeChart();
   maybeMakePythonPackages();
   if (!options["no-java"]) maybeMakeJavaPackages();
 

@@ -10,7 +10,8 @@ COPY --from=unpack /opt/holdfast /opt/holdfast
 RUN ln -s /opt/holdfast/bin/holdfast /usr/bin/holdfast \
   && useradd --uid 1000 holdfast \
   && install -d -o holdfast -g holdfast -m 700 /var/lib/holdfast
-USER holdfast
+# Numeric, because Kubernetes cannot verify that a name is not root, and Compose 2.40.1 fails on one.
+USER 1000:1000
 VOLUME /var/lib/holdfast
 ENV HOLDFAST_CONFIG=/etc/holdfast/cluster.yaml HOLDFAST_DATA=/var/lib/holdfast/node
 # The client port and the peer port.

@@ -24,6 +24,12 @@ tls: required
 certManager:
   # Requests a certificate for each member from this issuer. Example: { name: company-ca, kind: ClusterIssuer }
   issuerRef: {}
+  # Replaces fields of each Certificate's spec. {id} stands for the member.
+  # Example: { privateKey: { algorithm: RSA, size: 3072 }, commonName: "{id}.holdfast", dnsNames: ["{id}.holdfast"] }
+  spec: {}
+
+# A ConfigMap with the CAs that members and backups trust, in place of each secret's ca.crt. It can list two roots during a change.
+trustBundle: { configMap: "", key: ca.crt }
 
 # Appended to the members' client addresses, for clients in other namespaces. Example: locks.svc.cluster.local
 # On a running cluster, the certificates must cover the new names first.
@@ -41,6 +47,8 @@ resources:
   requests: { cpu: "1", memory: 1Gi }
 # Which memory a member stays within: `requests`, or `limits`, which without a limit is all that the machine can allocate.
 memoryBudget: limits
+# For the pods of backups and hooks. The default requests 100m and 128Mi. A backup needs memory for one copy of the state.
+auxiliaryResources: {}
 
 storage: 2Gi
 storageClassName: ""
@@ -64,6 +72,8 @@ minReadySeconds: 30
 podSecurityContext:
   { runAsUser: 1000, runAsGroup: 1000, fsGroup: 1000, runAsNonRoot: true, seccompProfile: { type: RuntimeDefault } }
 securityContext: { allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: { drop: [ALL] } }
+# Leaves the user and group IDs to the platform, as OpenShift requires.
+openShift: false
 serviceAccountName: ""
 priorityClassName: ""
 nodeSelector: {}

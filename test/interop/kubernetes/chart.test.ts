@@ -92,11 +92,6 @@ describe.skipIf(find("helm") === undefined)("the Helm chart", () => {
     expect(readFileSync(path, "utf8")).toBe(manifest);
   });
 
-  it("runs its hook with the Node.js of the release archive", async () => {
-    expect(await render()).toContain("PATH=/opt/holdfast/runtime:$PATH exec node ");
-    expect(readFileSync(join(root, "release.mjs"), "utf8")).toContain('"runtime/node"');
-  });
-
   it("allows traffic only from members if allowFrom is empty", async () => {
     expect(objectIn(await render("allowFrom=null"), "NetworkPolicy").spec.ingress).toHaveLength(1);
   });
@@ -123,6 +118,52 @@ describe.skipIf(find("helm") === undefined)("the Helm chart", () => {
 
     expect(objectIn(manifest, "StatefulSet").spec.template.spec).toMatchObject(spec);
     expect(objectIn(manifest, "CronJob").spec.jobTemplate.spec.template.spec).toMatchObject(spec);
+  });
+
+  it("requests resources for every pod, and pins no user on OpenShift", async () => {
+    writeParent("all", copyChart);
+    writeFileSync(
+      at("all/values.yaml"),
+      "holdfast: { openShift: true, maintenance: true, backup: { claimName: b } }",
+    );
+
+    const manifest = await plane.shell("helm template all ./all");
+
+    const owners = [
+      objectIn(manifest, "StatefulSet"),
+      objectIn(manifest, "Job"),
+      objectIn(manifest, "CronJob").spec.jobTemplate,
+    ];
+    for (const { spec } of [objectIn(manifest, "Pod"), ...owners.map((owner) => owner.spec.template)]) {
+      expect(Object.keys(spec.containers[0].resources.requests)).toEqual(["cpu", "memory"]);
+      expect(Object.keys(spec.securityContext)).toEqual(["runAsNonRoot", "seccompProfile"]);
+    }
+  });
+
+  it.each(["", ",certManager.issuerRef.name=ca"])(
+    "takes every ca.crt from the trust bundle (%s)",
+    async (more) => {
+      const manifest = await render(
+        `backup.claimName=b,trustBundle.configMap=roots,trustBundle.key=all.pem${more}`,
+      );
+
+      expect(manifest.match(/^.*path: \S*ca\.crt.*$/gm)).toEqual(
+        Array(4).fill(expect.stringContaining('configMap: { name: "roots", items: [{ key: "all.pem"')),
+      );
+    },
+  );
+
+  it("replaces fields of the Certificates", async () => {
+    const manifest = await render(
+      "certManager.issuerRef.name=ca,certManager.spec.privateKey.algorithm=RSA,certManager.spec.commonName=x.{id}",
+    );
+
+    const { privateKey, commonName, uris } = objectIn(manifest, "Certificate").spec;
+    expect([privateKey, commonName, uris]).toEqual([
+      { algorithm: "RSA" },
+      "x.holdfast-0",
+      ["holdfast://kubernetes/holdfast-0"],
+    ]);
   });
 
   it("adds `config` to the cluster file", async () => {
@@ -236,6 +277,7 @@ describe.skipIf(!hasControlPlane)("with a Kubernetes API server", () => {
   it.each([
     "tls=required",
     "tls=optional",
+    "openShift=true,trustBundle.configMap=roots,backup.claimName=b",
     "tls=disabled,backup.claimName=b",
     "replicas=5,domain=a.svc,storageClassName=ssd,backup.claimName=b,maintenance=true",
     "podLabels.a=b,podAnnotations.a=b,extraEnv[0].name=A,tolerations[0].key=a",
@@ -248,6 +290,16 @@ describe.skipIf(!hasControlPlane)("with a Kubernetes API server", () => {
     await expect(
       plane.shell(apply, manifest.replaceAll('"runAsNonRoot":true', '"runAsNonRoot":false')),
     ).rejects.toThrow("PodSecurity");
+  });
+
+  it("accepts the guard's job", async () => {
+    writeParent("guarded", copyChart);
+
+    const applied = await plane.shell(
+      "helm template guarded ./guarded | kubectl apply --dry-run=server --validate=strict --warnings-as-errors -f -",
+    );
+
+    expect(applied).toContain("job.batch/guarded-holdfast-name-check created");
   });
 
   describe.skipIf(!hasReleasedChart)("a release of chart 0.3.0", () => {

@@ -21,10 +21,10 @@ const releasedCommit = "0810776a";
 export const hasReleasedChart =
   spawnSync("git", ["cat-file", "-e", `${releasedCommit}^{commit}`], { cwd: root }).status === 0;
 
-/** Writes the chart of release 0.3.0 into a new directory. */
-export function extractReleasedChart(to: string): void {
+/** Writes the chart of a release, by default 0.3.0, into a new directory. */
+export function extractReleasedChart(to: string, commit = releasedCommit): void {
   mkdirSync(to, { recursive: true });
-  const input = execFileSync("git", ["archive", `${releasedCommit}:docs/deploy/helm`], { cwd: root });
+  const input = execFileSync("git", ["archive", `${commit}:docs/deploy/helm`], { cwd: root });
   execFileSync("tar", ["-x", "-C", to], { input });
 }
 

@@ -24,6 +24,11 @@ dependency that release 0.3.0 installed under its parent's name keeps that name.
 {{- end }}
 {{- end }}
 
+{{- /* Not empty if chart 0.3.0 used another name for the same values. */}}
+{{- define "holdfast.mayBeRenamed" }}
+{{- if and (not .Values.fullnameOverride) (ne (include "holdfast.name" .) .Release.Name) }}true{{ end }}
+{{- end }}
+
 {{- /* The name of the Service for clients. */}}
 {{- define "holdfast.service" }}
 {{- trimSuffix "." (printf "%s.%s" (include "holdfast.name" .) (.Values.domain | default "")) }}
@@ -53,7 +58,9 @@ metadata:
 automountServiceAccountToken: false
 # Service links would define HOLDFAST_* variables.
 enableServiceLinks: false
-securityContext: {{ .Values.podSecurityContext | default $context | toJson }}
+{{- $context = .Values.podSecurityContext | default $context }}
+{{- if .Values.openShift }}{{ $context = omit $context "runAsUser" "runAsGroup" "fsGroup" }}{{ end }}
+securityContext: {{ toJson $context }}
 {{- range $key, $value := pick .Values "imagePullSecrets" "serviceAccountName" "priorityClassName" "nodeSelector" "tolerations" }}
 {{- if $value }}
 {{ $key }}: {{ toJson $value }}
@@ -67,4 +74,16 @@ securityContext: {{ .Values.podSecurityContext | default $context | toJson }}
 image: {{ .Values.image | quote }}
 imagePullPolicy: {{ .Values.imagePullPolicy }}
 securityContext: {{ .Values.securityContext | default $context | toJson }}
+{{- end }}
+
+{{- /* The same, for the containers that run no member. */}}
+{{- define "holdfast.auxiliaryContainer" -}}
+{{ include "holdfast.container" . }}
+resources: {{ .Values.auxiliaryResources | default (dict "requests" (dict "cpu" "100m" "memory" "128Mi")) | toJson }}
+{{- end }}
+
+{{- /* A projected volume's source for the trust bundle. Takes the bundle's values and the file's path. */}}
+{{- define "holdfast.trustBundle" }}
+{{- $bundle := index . 0 -}}
+configMap: { name: {{ quote $bundle.configMap }}, items: [{ key: {{ $bundle.key | default "ca.crt" | quote }}, path: {{ index . 1 }} }] }
 {{- end }}

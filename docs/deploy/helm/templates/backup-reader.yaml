@@ -11,7 +11,7 @@ spec:
   terminationGracePeriodSeconds: 1
   containers:
     - name: reader
-      {{- include "holdfast.container" . | nindent 6 }}
+      {{- include "holdfast.auxiliaryContainer" . | nindent 6 }}
       command: [sleep, infinity]
       volumeMounts: [{ name: backups, mountPath: /backups, readOnly: true }]
   volumes:

@@ -30,7 +30,7 @@ spec:
           restartPolicy: Never
           containers:
             - name: backup
-              {{- include "holdfast.container" . | nindent 14 }}
+              {{- include "holdfast.auxiliaryContainer" . | nindent 14 }}
               command: [holdfast, cluster, backup, /backups, --keep, "{{ .Values.backup.keep | default 14 }}", --timeout, 2m]
               env:
                 - { name: HOLDFAST_ENDPOINTS, value: {{ join "," $endpoints | quote }} }
@@ -51,8 +51,12 @@ spec:
                 defaultMode: 288 # 0440
                 sources:
                   - secret: { name: {{ $name }}-backup, items: [{ key: token, path: token }] }
+                  {{- if (.Values.trustBundle).configMap }}
+                  - {{ include "holdfast.trustBundle" (list .Values.trustBundle "ca.crt") }}
+                  {{- else }}
                   - secret:
                       name: {{ $name }}-0{{ if ((.Values.certManager).issuerRef).name }}-tls{{ end }}
                       items: [{ key: ca.crt, path: ca.crt }]
+                  {{- end }}
             {{- end }}
 {{- end }}

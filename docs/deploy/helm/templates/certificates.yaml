@@ -1,7 +1,7 @@
 {{- if and ((.Values.certManager).issuerRef).name (ne .Values.tls "disabled") }}
 {{- $name := include "holdfast.name" . }}
 {{- $service := include "holdfast.service" . }}
-{{- range splitList " " (include "holdfast.ids" .) }}
+{{- range $id := splitList " " (include "holdfast.ids" .) }}
 ---
 apiVersion: cert-manager.io/v1
 kind: Certificate
@@ -12,13 +12,16 @@ metadata:
 spec:
   secretName: {{ . }}-tls
   issuerRef: {{ toJson $.Values.certManager.issuerRef }}
-  commonName: {{ . }}
-  # Peers identify a member by this name.
-  uris: ["holdfast://{{ $.Values.clusterName }}/{{ . }}"]
   {{- $names := list . (printf "%s.%s" . $name) (printf "%s.%s" . $service) $name $service }}
   {{- $more := (($.Values.config).security).hosts | default "" | nospace | splitList "," }}
-  dnsNames: {{ concat $names $more | compact | uniq | toJson }}
-  usages: [digital signature, server auth, client auth]
-  privateKey: { algorithm: ECDSA, size: 256, rotationPolicy: Always }
+  {{- $spec := dict "commonName" . "dnsNames" (concat $names $more | compact | uniq) }}
+  {{- /* Peers identify a member by this name. */}}
+  {{- $_ := set $spec "uris" (list (printf "holdfast://%v/%s" $.Values.clusterName .)) }}
+  {{- $_ = set $spec "usages" (list "digital signature" "server auth" "client auth") }}
+  {{- $_ = set $spec "privateKey" (dict "algorithm" "ECDSA" "size" 256 "rotationPolicy" "Always") }}
+  {{- range $key, $value := $.Values.certManager.spec }}{{ $_ = set $spec $key $value }}{{ end }}
+  {{- range $key, $value := $spec }}
+  {{ $key }}: {{ toJson $value | replace "{id}" $id }}
+  {{- end }}
 {{- end }}
 {{- end }}

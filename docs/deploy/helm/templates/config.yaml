@@ -29,3 +29,6 @@ data:
     {{- range splitList "\n" (.Files.Get "files/pre-stop.mjs" | trim) }}
 {{ if . }}    {{ . }}{{ end }}
     {{- end }}
+  {{- if include "holdfast.mayBeRenamed" . }}
+  name-check.mjs: {{ .Files.Get "files/name-check.mjs" | toJson }}
+  {{- end }}

@@ -1,6 +1,7 @@
 {{- $name := include "holdfast.name" . }}
 {{- $hasTls := ne .Values.tls "disabled" }}
 {{- $scheme := ternary "HTTPS" "HTTP" $hasTls }}
+{{- $hasBundle := (.Values.trustBundle).configMap }}
 apiVersion: apps/v1
 kind: StatefulSet
 {{ include "holdfast.metadata" . }}
@@ -54,6 +55,9 @@ spec:
             - |
               # A kernel without IPv6 cannot bind [::].
               [ -e /proc/net/if_inet6 ] || export HOLDFAST_LISTEN_HTTP=0.0.0.0:7400 HOLDFAST_LISTEN_PEER=0.0.0.0:7410
+              {{- if include "holdfast.mayBeRenamed" . }}
+              [ -e "$HOLDFAST_DATA/identity.json" ] || PATH=/opt/holdfast/runtime:$PATH node /etc/holdfast/name-check.mjs {{ .Release.Name }} {{ $name }} || exit
+              {{- end }}
               holdfast init --if-needed && exec holdfast server -o json
           lifecycle:
             # Keeps the node running while the quorum needs it.
@@ -99,11 +103,16 @@ spec:
             defaultMode: 288 # 0440
             sources:
               {{- range $id := splitList " " (include "holdfast.ids" .) }}
+              {{- if $hasBundle }}
+              - {{ include "holdfast.trustBundle" (list $.Values.trustBundle (print $id "/ca.crt")) }}
+              {{- end }}
               {{- if (($.Values.certManager).issuerRef).name }}
               - secret:
                   name: {{ $id }}-tls
                   items:
+                    {{- if not $hasBundle }}
                     - { key: ca.crt, path: {{ $id }}/ca.crt }
+                    {{- end }}
                     - { key: tls.crt, path: {{ $id }}/node.crt }
                     - { key: tls.key, path: {{ $id }}/node.key }
               - secret:
@@ -115,7 +124,7 @@ spec:
               - secret:
                   name: {{ $id }}
                   items:
-                    {{- range list "ca.crt" "node.crt" "node.key" "admin.hash" "sequencer.key" }}
+                    {{- range list (ternary "ca.crt" "" (not $hasBundle)) "node.crt" "node.key" "admin.hash" "sequencer.key" | compact }}
                     - { key: {{ . }}, path: {{ $id }}/{{ . }} }
                     {{- end }}
               {{- end }}

@@ -20,6 +20,7 @@ import { root } from "../support/root.ts";
 import { temporaryDirectory } from "../support/temporary-directory.ts";
 import { until } from "../support/wait.ts";
 import { javaSkipReason } from "./java/java.ts";
+import { find } from "./programs.ts";
 
 const canRelease =
   process.platform === "linux" && Reflect.get(process.config.variables, "node_shared") !== true;
@@ -94,13 +95,23 @@ describe.skipIf(!canRelease)("a release", () => {
     execFileSync("sh", ["-ec", script], { cwd: folder });
 
     expect(readdirSync(join(folder, "opt/holdfast/bin"))).toContain("holdfast");
+    // The chart's hooks run this Node.js.
+    expect(readdirSync(join(folder, "opt/holdfast/runtime"))).toContain("node");
+  });
+
+  it.skipIf(find("helm") === undefined)("includes a chart that renders like its sources", () => {
+    const packed = join(release, files.find((name) => name.startsWith("chart-")) ?? "");
+    const render = (chart: string) =>
+      execFileSync("helm", ["template", "locks", chart], { encoding: "utf8" });
+
+    expect(render(packed)).toBe(render(join(root, "docs/deploy/helm")));
   });
 
   it("lists the checksum of every file in SHA256SUMS", () => {
     const sums = readFileSync(join(release, "SHA256SUMS"), "utf8").trim().split("\n");
     const others = files.filter((name) => name !== "SHA256SUMS");
 
-    expect(others).toHaveLength(3 + (hasPython ? 2 : 0) + (javaSkipReason() === undefined ? 3 : 0));
+    expect(others).toHaveLength(4 + (hasPython ? 2 : 0) + (javaSkipReason() === undefined ? 3 : 0));
     expect(sums).toEqual(
       others.map((name) => {
         const hash = createHash("sha256").update(readFileSync(join(release, name)));
