@@ -6,9 +6,9 @@
 import { present } from "../../../src/base/assert.ts";
 import { barrierEnd } from "../../../src/core/locks/barriers.ts";
 import type { Command, LockMode, Metadata, ResourceRequest } from "../../../src/core/locks/commands.ts";
+import { checkLockState } from "../../../src/core/locks/invariants.ts";
 import { type Applied, type AppliedEntry, apply, newestVersion } from "../../../src/core/locks/machine.ts";
 import type { Outcome } from "../../../src/core/locks/outcomes.ts";
-import { checkLockState } from "../../../src/core/locks/packed/invariants.ts";
 import { createLockState } from "../../../src/core/locks/packed/state.ts";
 import type { TableOptions } from "../../../src/core/locks/packed/table.ts";
 import {

@@ -1,7 +1,7 @@
 /** The initial state of a cluster that is restored from a backup. */
 import { expect, it } from "vitest";
+import { checkLockState } from "../../../src/core/locks/invariants.ts";
 import { apply, hasBootstrapped } from "../../../src/core/locks/machine.ts";
-import { checkLockState } from "../../../src/core/locks/packed/invariants.ts";
 import { defaultSettings } from "../../../src/core/locks/settings.ts";
 import { stateHash } from "../../../src/core/locks/snapshot/hash.ts";
 import { fenceLeap, prepareRestore } from "../../../src/core/locks/snapshot/restored.ts";

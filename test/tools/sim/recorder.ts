@@ -7,8 +7,8 @@
 import { createHasher } from "../../../src/base/hash.ts";
 import type { PeerMessage } from "../../../src/core/codec/message.ts";
 import type { ResourceRequest } from "../../../src/core/locks/commands.ts";
+import { checkLockState } from "../../../src/core/locks/invariants.ts";
 import type { Outcome } from "../../../src/core/locks/outcomes.ts";
-import { checkLockState } from "../../../src/core/locks/packed/invariants.ts";
 import {
   type Claim,
   type ClaimedResource,

@@ -6,9 +6,9 @@
 import { errorMessageOf } from "../../../base/error-message.ts";
 import { addBarrier } from "../barriers.ts";
 import type { ResourceRequest } from "../commands.ts";
+import { checkLockState } from "../invariants.ts";
 import { indexClaim } from "../live-claims.ts";
 import { storeNote } from "../note-store.ts";
-import { checkLockState } from "../packed/invariants.ts";
 import { createLockState, tableOf } from "../packed/state.ts";
 import type { TableOptions } from "../packed/table.ts";
 import {

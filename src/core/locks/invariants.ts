@@ -3,12 +3,15 @@
  * tests and the simulator. Cheap invariants are asserted where they could be violated (`grants.ts`). The
  * numbers refer to docs/concepts/guarantees.md.
  */
-import { assert } from "../../../base/assert.ts";
-import { barrierEnd } from "../barriers.ts";
-import { checkJobs } from "../jobs.ts";
-import { claimTextLength, extraResourcesLength, noteBytes, sessionTextLength } from "../memory-usage.ts";
-import { ownerOf } from "../owners.ts";
-import { checkTokenUsage } from "../quotas.ts";
+import { assert } from "../../base/assert.ts";
+import { barrierEnd } from "./barriers.ts";
+import { checkJobs } from "./jobs.ts";
+import { claimTextLength, extraResourcesLength, noteBytes, sessionTextLength } from "./memory-usage.ts";
+import { ownerOf } from "./owners.ts";
+import { enqueuedRevision, grantedRevision } from "./packed/claim-rows.ts";
+import { listsOf } from "./packed/session-claims.ts";
+import { tableOf } from "./packed/state.ts";
+import { checkTokenUsage } from "./quotas.ts";
 import {
   type Barrier,
   type Claim,
@@ -19,13 +22,10 @@ import {
   type Resource,
   type Semaphore,
   type Session,
-} from "../records.ts";
-import { claimedPartOf, isClear, isGrantable } from "../resources.ts";
-import { slotsOf } from "../slots.ts";
-import { allQueuesVersion } from "../versions.ts";
-import { enqueuedRevision, grantedRevision } from "./claim-rows.ts";
-import { listsOf } from "./session-claims.ts";
-import { tableOf } from "./state.ts";
+} from "./records.ts";
+import { claimedPartOf, isClear, isGrantable } from "./resources.ts";
+import { slotsOf } from "./slots.ts";
+import { allQueuesVersion } from "./versions.ts";
 
 /** Throws InvariantError if the state violates an invariant. Takes time linear in the size of the state. */
 export function checkLockState(state: LockState): void {
