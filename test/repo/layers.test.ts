@@ -37,7 +37,7 @@ const groups: Readonly<Record<string, readonly string[]>> = {
   cli: ["base", "api", "core", "server", "clients", "bridges"],
 };
 
-/** The only modules of the client library that the CLI may import. */
+/** The only modules of the client library that the CLI and the bridges may import. */
 const clientInterface = ["cli-values", "cli-requests", "cli-claims", "holdfast"].map(
   (name) => `clients/typescript/${name}.ts`,
 );
@@ -92,6 +92,7 @@ const layers: Readonly<Record<string, Layer>> = {
     imports: [
       "core/codec/message.ts",
       "base",
+      "server/outbound.ts",
       "server/config/token-template.ts",
       "server/config/types.ts",
       "server/storage/files.ts",
@@ -210,7 +211,6 @@ const layers: Readonly<Record<string, Layer>> = {
       "timeline.ts",
       "timeline-chart.ts",
       "detail.ts",
-      "dom.ts",
       "health.ts",
       "clock.ts",
       "components.ts",
@@ -254,12 +254,12 @@ const layers: Readonly<Record<string, Layer>> = {
   },
   "bridges/opentofu": {
     pure: false,
-    imports: ["api", "base", "bridges/common", "clients/typescript"],
+    imports: ["api", "base", "bridges/common", ...clientInterface],
     packages: ["node:"],
   },
   "bridges/zookeeper": {
     pure: false,
-    imports: ["api", "base", "bridges/common", "clients/typescript"],
+    imports: ["api", "base", "bridges/common", ...clientInterface, "clients/typescript/connection.ts"],
     packages: ["node:"],
   },
   "cli/mcp": {
@@ -277,6 +277,7 @@ const layers: Readonly<Record<string, Layer>> = {
       ...clientInterface,
       "server/config",
       "server/heap.ts",
+      "server/outbound.ts",
       "cli/mcp",
       "bridges/common/monitor.ts",
       "bridges/opentofu/bridge.ts",
@@ -406,6 +407,11 @@ const layers: Readonly<Record<string, Layer>> = {
       "server",
     ],
     packages: ["node:"],
+  },
+  "server/outbound.ts": {
+    pure: false,
+    imports: ["base"],
+    packages: ["node:", "https-proxy-agent", "proxy-from-env"],
   },
   "server/heap.ts": { pure: false, imports: [], packages: ["node:"] },
   "server/snapshots/process-starter.ts": {
@@ -594,23 +600,32 @@ describe("the src tree", () => {
     expect(Object.keys(layers).filter((layer) => !existsSync(join(source, layer)))).toEqual([]);
   });
 
-  for (const file of files) {
-    const own = layerOf(file);
-    const layer = layers[own];
-    if (layer === undefined) continue;
-
-    it(`has only the imports allowed for its layer in ${relative(root, file)}`, () => {
-      const targets = importsOf(readFileSync(file, "utf8"));
-
-      expect(targets.filter((target) => !isAllowed(layer, own, file, target))).toEqual([]);
+  /** Returns "file: finding" for everything that `find` reports. */
+  const findings = (find: (file: string, layer: Layer) => readonly string[]): readonly string[] =>
+    files.flatMap((file) => {
+      const layer = layers[layerOf(file)];
+      return layer === undefined ? [] : find(file, layer).map((found) => `${relative(root, file)}: ${found}`);
     });
 
-    if (!isPure(layer, file)) continue;
-    it(`has no impure code or imports in ${relative(root, file)}`, () => {
-      const code = codeOf(file);
+  it("has only the imports that each file's layer allows", () => {
+    const forbidden = findings((file, layer) =>
+      importsOf(readFileSync(file, "utf8")).filter(
+        (target) => !isAllowed(layer, layerOf(file), file, target),
+      ),
+    );
 
-      expect(impure.exec(code)?.[0]).toBeUndefined();
-      expect(importsOf(code).filter((target) => !isPureTarget(file, target))).toEqual([]);
+    expect(forbidden).toEqual([]);
+  });
+
+  it("has no impure code or imports in pure files", () => {
+    const impurities = findings((file, layer) => {
+      const code = isPure(layer, file) ? codeOf(file) : "";
+      return [
+        ...(impure.exec(code)?.slice(1) ?? []),
+        ...importsOf(code).filter((target) => !isPureTarget(file, target)),
+      ];
     });
-  }
+
+    expect(impurities).toEqual([]);
+  });
 });

@@ -6,12 +6,10 @@
 import { encodeLockName } from "../../api/names.ts";
 import type { LockView, SessionView } from "../../api/types.ts";
 import { shellQuote } from "../../base/shell-quote.ts";
-import type { ApiResponse } from "../../clients/typescript/attempt.ts";
-import { failureOf } from "../../clients/typescript/claims.ts";
-import { expectView, LockLostError, NotAcquiredError } from "../../clients/typescript/errors.ts";
+import { failureOf } from "../../clients/typescript/cli-claims.ts";
+import { type ApiResponse, namedSessionId, type Requests } from "../../clients/typescript/cli-requests.ts";
+import { expectView, LockLostError, NotAcquiredError } from "../../clients/typescript/cli-values.ts";
 import { createHoldfast, type Holdfast } from "../../clients/typescript/holdfast.ts";
-import { namedSessionId } from "../../clients/typescript/named-session.ts";
-import type { Requests } from "../../clients/typescript/requests.ts";
 import { type LockInfo, lockNameOf, type Operation, Rejection } from "./operation.ts";
 import { digestOf, type StateFolder } from "./state-folder.ts";
 

@@ -3,8 +3,7 @@
  * make the same claim, on whichever bridge.
  */
 import type { ClaimView } from "../../api/types.ts";
-import { expectView } from "../../clients/typescript/errors.ts";
-import { type ClaimResponse, parseClaim } from "../../clients/typescript/responses.ts";
+import { type ClaimResponse, expectView, parseClaim } from "../../clients/typescript/cli-values.ts";
 import type { Contender } from "./contenders.ts";
 import type { Lease } from "./lease.ts";
 import { nameOf } from "./paths.ts";

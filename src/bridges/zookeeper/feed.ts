@@ -4,10 +4,8 @@
  */
 import type { ChangesView, ChangeView, ListView, LockView } from "../../api/types.ts";
 import { errorMessageOf } from "../../base/error-message.ts";
-import { sleep } from "../../clients/typescript/abort.ts";
-import { pollChanges } from "../../clients/typescript/changes.ts";
-import { expectView } from "../../clients/typescript/errors.ts";
-import type { Requests } from "../../clients/typescript/requests.ts";
+import { pollChanges, type Requests, sleep } from "../../clients/typescript/cli-requests.ts";
+import { expectView } from "../../clients/typescript/cli-values.ts";
 import { readLegacyNode } from "./legacy.ts";
 import { headLock, headPath, keyPrefix, pathOfLock, sessionOfLock } from "./paths.ts";
 import { zxidOfHead } from "./records.ts";

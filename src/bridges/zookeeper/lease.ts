@@ -9,9 +9,8 @@
  */
 import { randomBytes } from "node:crypto";
 import type { HeldClaimView, KeepAliveView, SessionView } from "../../api/types.ts";
-import type { ApiRequest, ApiResponse } from "../../clients/typescript/attempt.ts";
-import { expectView } from "../../clients/typescript/errors.ts";
-import type { Requests } from "../../clients/typescript/requests.ts";
+import type { ApiRequest, ApiResponse, Requests } from "../../clients/typescript/cli-requests.ts";
+import { expectView } from "../../clients/typescript/cli-values.ts";
 import { leaseLockOf } from "./paths.ts";
 import type { Handshake } from "./protocol.ts";
 

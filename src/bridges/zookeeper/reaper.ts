@@ -4,8 +4,8 @@
  */
 import type { LockView } from "../../api/types.ts";
 import { errorMessageOf } from "../../base/error-message.ts";
-import { sleep } from "../../clients/typescript/abort.ts";
-import { expectView } from "../../clients/typescript/errors.ts";
+import { sleep } from "../../clients/typescript/cli-requests.ts";
+import { expectView } from "../../clients/typescript/cli-values.ts";
 import type { BridgeContext } from "./context.ts";
 import { leaseLockOf } from "./paths.ts";
 import { closeSession, maybeDeleteContainer } from "./writes.ts";

@@ -4,9 +4,7 @@
  */
 import { connect, isIP, type Socket } from "node:net";
 import { connect as connectSecurely } from "node:tls";
-import { caFor, tokenFor } from "../../clients/typescript/credentials.ts";
-import { lookup } from "../../clients/typescript/lookup.ts";
-import type { Requests } from "../../clients/typescript/requests.ts";
+import { caFor, lookup, type Requests, tokenFor } from "../../clients/typescript/cli-requests.ts";
 
 export interface RedisReply {
   readonly isError: boolean;

@@ -1,10 +1,10 @@
 /**
- * The library's interface to the CLI: sessions, claims and jobs.
+ * The library's interface to the CLI and the bridges: sessions, claims and jobs.
  * The CLI imports only the three `cli-*` modules and the public client, and each command loads only what it needs.
  */
 export { type AcquireResult, holdOfOwner } from "./acquire.ts";
 export type { AcquireRequest } from "./acquire-request.ts";
-export { createClaims, noResponseOf } from "./claims.ts";
+export { createClaims, failureOf, noResponseOf } from "./claims.ts";
 export { createElapsedClock, type ElapsedClock } from "./elapsed-clock.ts";
 export { type Hold, hasResource, type Lock } from "./hold.ts";
 export { checkJob, type Job, type JobHold, recordJob } from "./jobs.ts";

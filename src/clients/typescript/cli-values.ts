@@ -1,8 +1,15 @@
 /**
- * The library's interface to the CLI: values, errors and response parsers. Nothing here does I/O.
+ * The library's interface to the CLI and the bridges: values, errors and response parsers. Nothing here does I/O.
  * The CLI imports only the three `cli-*` modules and the public client, and each command loads only what it needs.
  */
-export { ClosedError, HoldfastError, LockLostError, NotAcquiredError, RefusedError } from "./errors.ts";
+export {
+  ClosedError,
+  expectView,
+  HoldfastError,
+  LockLostError,
+  NotAcquiredError,
+  RefusedError,
+} from "./errors.ts";
 export { olderLeader } from "./notes.ts";
 export {
   isOnlyPermits,
@@ -16,9 +23,11 @@ export {
   withoutRepeats,
 } from "./resources.ts";
 export {
+  type ClaimResponse,
   fieldErrorsOf,
   isInvalidField,
   type ProblemBody,
+  parseClaim,
   parseObject,
   parseProblem,
   problemOf,
