@@ -115,3 +115,6 @@ export function singleNames({ grants }: Caller, needed: AccessRole): readonly st
     ? undefined
     : [...new Set(names)];
 }
+
+/** Fits the longest Kubernetes namespace and service account, with a prefix. */
+export const tokenNameLengthMax = 384;

@@ -282,7 +282,7 @@ export const errorCatalog = {
     status: 431,
     title: "Headers too large",
     retryable: false,
-    cause: "The request line and headers exceed 8 KiB.",
+    cause: "The request line and headers exceed 24 KiB.",
     remedy: "Send fewer.",
   },
   internal: {

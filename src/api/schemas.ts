@@ -4,7 +4,7 @@
  * lock-delay, metadata) are checked against those settings, not here. Pure.
  */
 import { jobOutcomes, terminationCauses } from "../base/job-outcomes.ts";
-import { roles } from "./access.ts";
+import { roles, tokenNameLengthMax } from "./access.ts";
 import {
   acksMax,
   claimIdPattern,
@@ -186,7 +186,7 @@ const noteFilters = {
   token: {
     type: "string",
     minLength: 1,
-    maxLength: 64,
+    maxLength: tokenNameLengthMax,
     description:
       "Matches notes last written by the token with this name, even if the token has been deleted.",
   },
@@ -591,9 +591,11 @@ export const changesQuery = object({
   },
 });
 
+export const timestampPattern =
+  "^\\d{4}-\\d\\d-\\d\\dT\\d\\d:\\d\\d(:\\d\\d(\\.\\d{1,9})?)?(Z|[+-]\\d\\d:\\d\\d)$";
+
 function timestamp(description: string) {
-  const pattern = "^\\d{4}-\\d\\d-\\d\\dT\\d\\d:\\d\\d(:\\d\\d(\\.\\d{1,9})?)?(Z|[+-]\\d\\d:\\d\\d)$";
-  return { type: "string", pattern, description } as const;
+  return { type: "string", pattern: timestampPattern, description } as const;
 }
 
 const historyFilters = {

@@ -238,6 +238,7 @@ async function maybeExportGithubToken(command: Command, argv: readonly string[])
   if (!audience || !command.options.some(({ long }) => long === "--token-file")) return;
   const { exportGithubToken } = await import("./github-token.ts");
   const output = createOutput(outputFormatOf(argv, process.env));
-  const stop = await exportGithubToken(audience, (text) => output.note("warning", `warning: ${text}`));
+  const warn = (text: string): void => output.note("warning", `warning: ${text}`);
+  const stop = await exportGithubToken(audience, warn, command.getOptionValue("timeout"));
   if (stop !== undefined) process.once("exit", stop);
 }

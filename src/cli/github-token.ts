@@ -6,11 +6,13 @@ import { mkdtempSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { errorMessageOf } from "../base/error-message.ts";
+import { getJson } from "../server/outbound.ts";
 import { CliError, exitCodes, usageError } from "./exit-codes.ts";
 
 /** GitHub's JWTs last five minutes, so several refreshes in a row may fail without effect. */
 const refreshMs = 60_000;
-const timeoutMs = 15_000;
+/** Brief failures of the token service are routine, so even a short `--timeout` allows for retries. */
+const timeoutMsMin = 30_000;
 
 /**
  * Does nothing if a token is already configured. Otherwise returns a function that stops the refreshes and
@@ -19,6 +21,7 @@ const timeoutMs = 15_000;
 export async function exportGithubToken(
   audience: string,
   warn: (text: string) => void,
+  timeoutMs = 0,
 ): Promise<(() => void) | undefined> {
   const { env } = process;
   if (env["HOLDFAST_TOKEN"] || env["HOLDFAST_TOKEN_FILE"]) return undefined;
@@ -29,7 +32,7 @@ export async function exportGithubToken(
     );
   const url = new URL(base);
   url.searchParams.set("audience", audience);
-  const first = await requestJwt(url, bearer);
+  const first = await requestJwt(url, bearer, Math.max(timeoutMs, timeoutMsMin));
   // The runner empties RUNNER_TEMP after each job, even if this process is killed.
   const folder = mkdtempSync(join(env["RUNNER_TEMP"] || tmpdir(), "holdfast-"));
   const file = join(folder, "token");
@@ -40,7 +43,7 @@ export async function exportGithubToken(
   save(first);
   env["HOLDFAST_TOKEN_FILE"] = file;
   const timer = setInterval(() => {
-    requestJwt(url, bearer)
+    requestJwt(url, bearer, timeoutMsMin)
       .then(save)
       .catch((error: unknown) => warn(`the last JWT stays in use: ${errorMessageOf(error)}`));
   }, refreshMs).unref();
@@ -50,19 +53,18 @@ export async function exportGithubToken(
   };
 }
 
-async function requestJwt(url: URL, bearer: string): Promise<string> {
+async function requestJwt(url: URL, bearer: string, timeoutMs: number): Promise<string> {
   const timeout = new AbortController();
-  const timer = setTimeout(() => timeout.abort(new Error("timed out")), timeoutMs);
+  const timer = setTimeout(() => timeout.abort(), Math.min(timeoutMs, 2 ** 31 - 1));
   try {
     const headers = { authorization: `Bearer ${bearer}`, accept: "application/json" };
-    const response = await fetch(url, { headers, redirect: "error", signal: timeout.signal });
-    // A JSON error would quote the body, which may contain the JWT.
-    const body = (await response.json().catch(() => undefined)) as { readonly value?: unknown } | undefined;
-    if (response.ok && typeof body?.value === "string" && body.value !== "") return body.value;
-    throw new Error(`status ${response.status}, without a JWT`);
+    const document = (await getJson(url, { headers, signal: timeout.signal })) as {
+      readonly value?: unknown;
+    } | null;
+    if (typeof document?.value === "string" && document.value !== "") return document.value;
+    throw new Error("the response has no JWT");
   } catch (error) {
-    const why = errorMessageOf((error as Error).cause ?? error);
-    const detail = `cannot get a JWT from GitHub Actions: ${why}\nCheck that the runner can reach ${url.host}.`;
+    const detail = `cannot get a JWT from GitHub Actions: ${errorMessageOf(error)}\nCheck that the runner can reach ${url.host}, directly or through https_proxy.`;
     throw new CliError({ exitCode: exitCodes.unavailable, code: "unavailable", detail }, error);
   } finally {
     clearTimeout(timer);

@@ -24,6 +24,7 @@ beforeEach(async () => {
   token = undefined;
   node = await createStub(({ url }) => {
     const grants = [{ role: "read", names: "*" }];
+    if (url === "/v1/tokens") return { status: 200, body: { items: [{ name: "ci" }] } };
     if (url !== "/v1/whoami")
       return { status: 200, body: { name: "ci", grants, createdAt: "", revision: 1, token } };
     return bearer === undefined
@@ -131,4 +132,19 @@ it("session kill --of-token repeats the request until no sessions are left, and 
     code: 64,
     stderr: expect.stringContaining("not both"),
   });
+});
+
+it("token set fails if it did not receive the secret of a new token", async () => {
+  const result = await run([
+    "token",
+    "set",
+    "new",
+    "read:*",
+    "--to",
+    join(folder, "a"),
+    "--endpoint",
+    node.origin,
+  ]);
+
+  expect(result).toMatchObject({ code: 69, stderr: expect.stringContaining("--new-secret") });
 });

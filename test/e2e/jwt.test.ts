@@ -92,12 +92,29 @@ it("a Redis client authenticates with a large JWT, and is told to retry an unkno
   expect(await redis.set("ci/redis", "a", "PX", 1_000, "NX")).toBe("OK");
 });
 
-it("the CLI gets a JWT from GitHub Actions, shares it with its command, and refreshes it", async () => {
+it("a JWT of nearly 16 KiB with a long SPIFFE ID holds a lock that survives a backup", async () => {
+  const workload = "x".repeat(300);
+  const name = `ci.spiffe%3A%2F%2Fa%2Eorg%2F${workload}.deploy`;
+  const jwt = jwtWith({ project: `spiffe://a.org/${workload}`, groups: "g".repeat(11_500) });
+  await secured.admin("token", "set", name, "acquire:ci/", "--no-secret");
+
+  const acquired = await runWith(jwt, "acquire", "ci/long", "--as", "long");
+  await secured.admin("cluster", "backup", path("long.backup"));
+  const byOther = await runWith(jwtWith(), "release", "--as", "long");
+
+  expect(jwt.length).toBeGreaterThan(16_000);
+  expect(acquired).toMatchObject({ code: 0 });
+  expect(byOther.stderr).toContain("holds no locks under access token ci.12.deploy");
+  expect(await secured.admin("token", "delete", name)).toContain(name);
+});
+
+it("the CLI gets a JWT from GitHub Actions despite a 503, shares it with its command, and refreshes it", async () => {
   const audiences: unknown[] = [];
   const github = createServer((request, response) => {
     const { searchParams } = new URL(request.url ?? "", "http://127.0.0.1");
     audiences.push(searchParams.get("audience"));
     const isValid = request.headers.authorization === "Bearer job" && searchParams.has("api-version");
+    response.statusCode = audiences.length === 1 ? 503 : 200;
     response.end(JSON.stringify(isValid ? { value: jwtWith() } : {}));
   });
   await once(github.listen(0, "127.0.0.1"), "listening");
@@ -120,7 +137,7 @@ it("the CLI gets a JWT from GitHub Actions, shares it with its command, and refr
     inProcess: false,
   });
   expect(ran).toMatchObject({ code: 0, stdout: expect.stringContaining("ci.12.deploy") });
-  expect([audiences, readdirSync(environment.RUNNER_TEMP)]).toEqual([["locks"], []]);
+  expect([audiences, readdirSync(environment.RUNNER_TEMP)]).toEqual([["locks", "locks"], []]);
 
   for (const [name, value] of Object.entries({ ...environment, HOLDFAST_TOKEN: "" })) vi.stubEnv(name, value);
   vi.useFakeTimers({ toFake: ["setInterval", "clearInterval"] });

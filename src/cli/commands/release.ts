@@ -5,16 +5,16 @@
 
 import { rmSync } from "node:fs";
 import { isClaimId, lockNameErrorOf, toNfc } from "../../api/names.ts";
-import type { EndedClaimView } from "../../api/types.ts";
+import type { EndedClaimView, WhoamiView } from "../../api/types.ts";
 import { printable } from "../../base/printable.ts";
 import { endClaim } from "../../clients/typescript/cli-claims.ts";
 import { closeNamed } from "../../clients/typescript/cli-requests.ts";
 import { problemOf, viewOf } from "../../clients/typescript/cli-values.ts";
-import { apiFailure } from "../api-failure.ts";
+import { apiFailure, mustSucceed } from "../api-failure.ts";
 import { readClaimFile } from "../claim-file.ts";
 import type { Online } from "../declare.ts";
 import { CliError, exitCodes, usageError } from "../exit-codes.ts";
-import { connect } from "../http-client.ts";
+import { connect, type HttpClient } from "../http-client.ts";
 import { claimIdOf, holderOf, sessionIdOf } from "../operands.ts";
 import { properties } from "../output.ts";
 
@@ -93,15 +93,25 @@ async function releaseAll(
   { options, output }: Pick<Online<ReleaseOptions>, "options" | "output">,
   holder: string,
 ): Promise<void> {
-  const { response, lost } = await closeNamed(connect(options).request, holder);
+  const client = connect(options);
+  const { response, lost } = await closeNamed(client.request, holder);
   const name = printable(holder);
   if (lost !== undefined) {
     const detail = `${printable(lost.what)} had already been lost (${lost.reason}) and other clients may have acquired it since; ${name} now holds no locks`;
     throw new CliError({ exitCode: exitCodes.lost, code: "hold-lost", detail });
   }
-  if (response.status === 404) return output.note("not-held", `${name} holds no locks`);
+  if (response.status === 404)
+    return output.note("not-held", `${name} holds no locks${await formatTokenScope(client)}`);
   if (response.status !== 200) throw apiFailure(response);
   output.data(response, `released all locks held by ${name}`);
+}
+
+/** Names the caller's access token, because a step that used another one is a different holder. */
+async function formatTokenScope(client: HttpClient): Promise<string> {
+  const response = await client.request({ method: "GET", path: "/v1/whoami" }).catch(() => undefined);
+  const token = response?.status === 200 ? mustSucceed<WhoamiView>(response).body.name : undefined;
+  if (token === undefined) return "";
+  return ` under access token ${printable(token)}. Locks acquired with another access token must be released with that one.`;
 }
 
 /** An expired session counts as a loss, because its claim ended before this release. */

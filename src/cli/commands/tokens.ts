@@ -40,6 +40,7 @@ export async function setToken({
   if (options.to !== undefined) await checkFile(options.to, name, client);
   const put = (more?: object): Promise<ApiResponse> =>
     client.request({ method: "PUT", path: pathOf(name), body: { ...body, ...more } });
+  const isNew = hasSecret && (await isUnused(name, client));
   let rawResponse = await put();
   // Older nodes reject this field, and always invalidate the old secret immediately.
   if (rawResponse.status === 422 && oldSecretMs !== undefined)
@@ -53,6 +54,10 @@ export async function setToken({
   const succeeded = mustSucceed<TokenView>(rawResponse);
   const response = hasSecret ? succeeded : withoutSecret(succeeded);
   const { token, grants: granted, expiresAt: until } = response.body;
+  if (isNew && token === undefined) {
+    const detail = `token ${name} now exists, but its secret was not received: a response was lost, or another command created it\nRun this again with --new-secret.`;
+    throw new CliError({ exitCode: exitCodes.unavailable, code: "secret-lost", detail });
+  }
   if (options.to !== undefined && token !== undefined) writeSecret(options.to, token);
   output.data(response, options.to === undefined ? (token ?? "") : "");
   if (output.format !== "text") return;
@@ -78,6 +83,15 @@ export async function setToken({
   output.note(
     "token",
     `Token ${name} grants: ${permissions}${until === undefined ? "" : `; expires ${until}`}. ${secret}.${old}`,
+  );
+}
+
+/** Only the response that creates a token has its secret, and a retry cannot tell that it missed that response. */
+async function isUnused(name: string, client: HttpClient): Promise<boolean> {
+  const response = await client.request({ method: "GET", path: "/v1/tokens" });
+  if (response.status !== 200) return false;
+  return mustSucceed<{ readonly items: readonly TokenView[] }>(response).body.items.every(
+    (one) => one.name !== name,
   );
 }
 

@@ -171,7 +171,7 @@ func explain(origin string, err error) (why error, isPermanent bool) {
 	var host x509.HostnameError
 	switch {
 	case errors.As(err, &authority):
-		return fmt.Errorf("the certificate of %s is not trusted: set HOLDFAST_CA to the cluster's ca.crt: %w", origin, err), true
+		return fmt.Errorf("the certificate of %s is not trusted: set HOLDFAST_CA to the cluster's ca.crt, or write http:// if the cluster allows plain connections: %w", origin, err), true
 	case errors.As(err, &host):
 		return fmt.Errorf("the certificate of %s is for other names: use the node's address from the cluster file: %w", origin, err), true
 	case lacksTLS(err):

@@ -316,7 +316,7 @@ const untrustedCodes: ReadonlySet<string> = new Set([
 /** Formats a connection error as a one-line, user-facing message. */
 function formatConnectionError(origin: string, code: string, message: string): string {
   if (untrustedCodes.has(code))
-    return `the certificate of ${origin} is not trusted (${code}): set HOLDFAST_CA to the cluster's ca.crt`;
+    return `the certificate of ${origin} is not trusted (${code}): set HOLDFAST_CA to the cluster's ca.crt, or write http:// if the cluster allows plain connections`;
   if (code === "ERR_TLS_CERT_ALTNAME_INVALID")
     return `the certificate of ${origin} does not match its host name (valid for ${message.replace(/^.*altnames: /, "").replace(/\s+/g, " ")}): use the node's address from the cluster file`;
   if (lacksTls(message)) return `${origin} does not use TLS: use http:// instead of https://`;

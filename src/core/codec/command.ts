@@ -26,6 +26,7 @@ import {
   resource,
   settings,
   terms,
+  tokenName,
 } from "./common.ts";
 import { DecodeError } from "./entry.ts";
 import { Fields, Source } from "./fields.ts";
@@ -131,7 +132,7 @@ const commands = new Kinds<UnstampedCommand>(
     "raise-version": { version: integer(2) },
     "kill-gone-session": killFields,
     "set-token": {
-      name: id,
+      name: tokenName,
       hash: id,
       isNewSecret: flag,
       grants: metadata,
@@ -140,7 +141,7 @@ const commands = new Kinds<UnstampedCommand>(
       claimsMax: added(count),
       oldSecretUntilWallMs: added(count),
     },
-    "delete-token": { name: id },
+    "delete-token": { name: tokenName },
     "change-keys": { keys },
     revoke: { claimId: id, inMs: count, note, isGone: flag },
     "write-note": {

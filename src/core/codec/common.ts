@@ -13,12 +13,15 @@ const idMax = 64;
 const ownerMax = 256;
 const latestMax = 128;
 const noteMax = 1_024;
+const tokenNameMax = 384;
 /** Maximum length of a realm, which identifies a token by its name, a space and its creation time. */
-const realmMax = 96;
+const realmMax = tokenNameMax + 32;
 
 export const count = integer();
 export const atLeastOne = integer(1);
 export const id = text(idMax);
+/** Before lock machine version 11, this was an `id`. */
+export const tokenName = text(tokenNameMax);
 export const note = text(noteMax);
 /** The name of a lock or semaphore. */
 export const name = text(512, 1);

@@ -33,6 +33,7 @@ import {
   resource,
   settings,
   terms,
+  tokenName,
 } from "./common.ts";
 import { Fields, type Source } from "./fields.ts";
 import {
@@ -250,7 +251,7 @@ const records = new Kinds<ImageRecord>({
     sessionId: added(id),
   },
   token: {
-    name: id,
+    name: tokenName,
     hash: id,
     grants: metadata,
     expiresWallMs: maybeCount,

@@ -73,3 +73,6 @@ export const acksVersion = 11;
 
 /** First version in which members compare the whole of a small state. */
 export const wholeStateCheckVersion = 11;
+
+/** First version in which a token's name may exceed 64 characters, or contain `%`. */
+export const longTokenNamesVersion = 11;

@@ -2,8 +2,10 @@
  * Maps a JWT's claims to a token name, by a template such as `github.{repository_id}.{environment}`.
  *
  * The mapping is injective. Each issuer has its own prefix, dots separate the parts, and only the last part
- * may contain a dot. A name can therefore be split back into one issuer and one list of claim values.
+ * may contain a dot. Other characters are percent-encoded. A name can therefore be split back into one issuer
+ * and one list of claim values.
  */
+import { tokenNameLengthMax } from "../../api/access.ts";
 
 export const templatePattern = /^[\w-]+(\.\{[^{}\s]+\})+$/;
 
@@ -34,11 +36,15 @@ export function tokenNameOf(template: string, claims: unknown): TokenNaming {
     const value = claimAt(claims, name);
     if (typeof value !== "string")
       return { kind: "unnamed", why: `claim ${name} is missing or not a string` };
-    const isLast = i === names.length - 1;
-    if (!(isLast ? /^[\w.-]+$/ : /^[\w-]+$/).test(value))
-      return { kind: "unnamed", why: `claim ${name} must consist of A-Z a-z 0-9 _ -${isLast ? " ." : ""}` };
-    parts.push(value);
+    if (value === "" || /\p{Surrogate}/u.test(value))
+      return { kind: "unnamed", why: `claim ${name} is empty or not well-formed Unicode` };
+    parts.push(value.replace(i === names.length - 1 ? /[^\w.-]+/g : /[^\w-]+/g, percentEncode));
   }
   const name = parts.join(".");
-  return name.length <= 64 ? { kind: "named", name } : { kind: "unnamed", why: "it exceeds 64 characters" };
+  if (name.length <= tokenNameLengthMax) return { kind: "named", name };
+  return { kind: "unnamed", why: `it exceeds ${tokenNameLengthMax} characters` };
+}
+
+function percentEncode(text: string): string {
+  return Buffer.from(text).toString("hex").toUpperCase().replace(/../g, "%$&");
 }

@@ -16,7 +16,7 @@ export interface TrustedIssuer {
   handleUnknownKey(): void;
 }
 
-const jwtBytesMax = 4_096;
+const jwtBytesMax = 16_384;
 const subjectLengthMax = 256;
 /** How far an issuer's clock may be ahead. */
 const clockSkewMs = 60_000;

@@ -44,7 +44,7 @@ describe("a JWT", () => {
 
   it.each([
     ["malformed", "two parts", ec.sign(claims).replace(/\.[^.]*$/, "")],
-    ["malformed", "more than 4 KiB", ec.sign({ ...claims, more: "x".repeat(4_096) })],
+    ["malformed", "more than 16 KiB", ec.sign({ ...claims, more: "x".repeat(12_288) })],
     ["malformed", "a critical extension", ec.sign(claims, { crit: ["b64"], b64: true })],
     ["malformed", "no expiry", ec.sign({ ...claims, exp: undefined })],
     ["malformed", "an expiry beyond any date", ec.sign({ ...claims, exp: 1e300 })],
@@ -60,7 +60,8 @@ describe("a JWT", () => {
     ["claims", "another required value", ec.sign({ ...claims, owner: "8" })],
     ["claims", "the required value in a list", ec.sign({ ...claims, owner: ["7"] })],
     ["claims", "a missing claim", ec.sign({ ...claims, job: {} })],
-    ["claims", "a dot before the last claim", ec.sign({ ...claims, project: "1.2" })],
+    ["claims", "an empty claim", ec.sign({ ...claims, project: "" })],
+    ["claims", "too long a name", ec.sign({ ...claims, project: "x".repeat(384) })],
   ])("fails the check %s with %s", (failed, _name, jwt) => {
     expect(verify(jwt)).toMatchObject({ kind: "rejected", check: failed });
   });
@@ -143,7 +144,7 @@ describe("a JWT", () => {
 
 it("two different identities never map to one token name", () => {
   const part = fc.oneof(
-    fc.string({ unit: fc.constantFrom("a", "1", ".", "-"), maxLength: 2 }),
+    fc.string({ unit: fc.constantFrom("1", ".", "-", "%2E", "\ud800", "\ufffd"), maxLength: 2 }),
     fc.constant(1),
   );
   const identity = fc.tuple(fc.constantFrom("a.{x}.{y}", "a-.{x}.{y}", "aa.{x}.{y}"), part, part);

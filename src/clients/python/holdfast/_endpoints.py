@@ -73,7 +73,11 @@ def explain_failure(origin: str, error: Exception) -> tuple[str, bool]:
                 f"the certificate of {origin} is for other names: use the address in the cluster file",
                 True,
             )
-        return f"the certificate of {origin} is not trusted: set HOLDFAST_CA to the cluster's ca.crt", True
+        return (
+            f"the certificate of {origin} is not trusted: set HOLDFAST_CA to the cluster's ca.crt, "
+            "or write http:// if the cluster allows plain connections",
+            True,
+        )
     if lacks_tls(error):
         return f"{origin} speaks no TLS: write http:// instead of https://", True
     if isinstance(error, Disconnected):

@@ -32,7 +32,7 @@ export interface ListenerLimits {
    * would otherwise tie up memory. Invariant: > the longest `pollMs`.
    */
   readonly stalledMs: number;
-  /** Maximum size of the request line and headers combined. */
+  /** Maximum size of the request line and headers combined. Leaves 8 KiB beside the largest JWT. */
   readonly headerBytes: number;
   /** Maximum length of the path and query. */
   readonly urlCharacters: number;
@@ -76,7 +76,7 @@ export const defaultLimits: ListenerLimits = {
   checkMs: 500,
   keepAliveMs: 620_000,
   stalledMs: 60_000,
-  headerBytes: 8_192,
+  headerBytes: 24_576,
   urlCharacters: 4_096,
   requestsPerConnection: 64,
   pendingFrames: 10_000,

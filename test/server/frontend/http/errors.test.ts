@@ -195,7 +195,7 @@ const triggers: Readonly<Record<ErrorCode, () => Promise<ApiTestResponse>>> = {
     return send("POST", "/v1/sessions", {});
   },
   "headers-too-large": () =>
-    sendRaw(`GET /livez HTTP/1.1\r\nHost: 127.0.0.1\r\nA: ${"a".repeat(9_000)}\r\n\r\n`, ["GET", "/livez"]),
+    sendRaw(`GET /livez HTTP/1.1\r\nHost: 127.0.0.1\r\nA: ${"a".repeat(25_000)}\r\n\r\n`, ["GET", "/livez"]),
   internal: async () => {
     const bugs: unknown[] = [];
     const read = (): never => {

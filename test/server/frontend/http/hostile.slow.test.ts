@@ -138,9 +138,9 @@ describe("malformed HTTP", () => {
     },
   );
 
-  it("with more than 8 KiB of headers gets 431", async () => {
+  it("with more than 24 KiB of headers gets 431", async () => {
     const { status, body } = parse(
-      await raw(`GET /livez HTTP/1.1\r\nHost: 127.0.0.1\r\nA: ${"a".repeat(9_000)}\r\n\r\n`).receive(),
+      await raw(`GET /livez HTTP/1.1\r\nHost: 127.0.0.1\r\nA: ${"a".repeat(25_000)}\r\n\r\n`).receive(),
     );
 
     expect([status, body.code]).toEqual([431, "headers-too-large"]);

@@ -3,7 +3,7 @@
  * created; the cluster stores only its hash.
  */
 import { createHash } from "node:crypto";
-import { type AccessRole, allNames, firstToken } from "../../../../api/access.ts";
+import { type AccessRole, allNames, firstToken, tokenNameLengthMax } from "../../../../api/access.ts";
 import { lockNameErrorOf } from "../../../../api/names.ts";
 import type { GrantBody, SetTokenBody } from "../../../../api/schemas.ts";
 import { tokenBytes, tokenOf } from "../../../../api/tokens.ts";
@@ -13,7 +13,7 @@ import { compareStrings } from "../../../../base/order.ts";
 import type { Metadata } from "../../../../core/locks/commands.ts";
 import { realmOf, type Token } from "../../../../core/locks/records.ts";
 import { limitsOf } from "../../../../core/locks/settings.ts";
-import { sharesVersion, tokensVersion } from "../../../../core/locks/versions.ts";
+import { longTokenNamesVersion, sharesVersion, tokensVersion } from "../../../../core/locks/versions.ts";
 import type { Proposal, View } from "../../../node/contract.ts";
 import { grantsOf } from "../../listener/authenticate.ts";
 import type { Exchange } from "../exchange.ts";
@@ -42,9 +42,7 @@ export function setToken(exchange: Exchange): void {
   const until = expiresAt === undefined || expiresAt === "never" ? undefined : Date.parse(expiresAt);
   if (until !== undefined && !(until >= 0))
     throw invalid("/expiresAt", "must be a timestamp such as 2027-01-31T00:00:00Z");
-  const isLimited = body.sessionsMax !== undefined || body.claimsMax !== undefined;
-  const needed = isLimited ? sharesVersion : tokensVersion;
-  exchange.requireVersion(needed, isLimited ? "token limits require" : "tokens require", (state) => {
+  exchange.requireVersion(...requirementOf(name, body), (state) => {
     const known = state.tokens.get(name);
     const { sessionsMax = known?.sessionsMax, claimsMax = known?.claimsMax } = body;
     const grants = given ?? known?.grants;
@@ -80,9 +78,17 @@ export function setToken(exchange: Exchange): void {
   });
 }
 
+function requirementOf(name: string, body: SetTokenBody): readonly [version: number, subject: string] {
+  // An older member could not decode the command.
+  if (!/^[\w.-]{1,64}$/.test(name))
+    return [longTokenNamesVersion, "long and percent-encoded token names require"];
+  const isLimited = body.sessionsMax !== undefined || body.claimsMax !== undefined;
+  return isLimited ? [sharesVersion, "token limits require"] : [tokensVersion, "tokens require"];
+}
+
 export function deleteToken(exchange: Exchange): void {
   const name = tokenParam(exchange);
-  exchange.requireVersion(tokensVersion, "tokens require", () =>
+  exchange.requireVersion(...requirementOf(name, {}), () =>
     exchange.write({ kind: "delete-token", name }, ({ outcome, revision, view }) => {
       if (outcome.kind === "token-deleted") exchange.respond(200, { name, state: "deleted", revision });
       else exchange.problem(problemForOutcome(outcome, view));
@@ -92,8 +98,11 @@ export function deleteToken(exchange: Exchange): void {
 
 export function tokenParam(exchange: Exchange): string {
   const name = decodedParam(exchange);
-  if (/^[A-Za-z0-9._-]{1,64}$/.test(name)) return name;
-  throw invalid("name", "must be 1 to 64 characters from A-Z a-z 0-9 . _ -");
+  if (name.length <= tokenNameLengthMax && /^([\w.-]|%[0-9A-F]{2})+$/.test(name)) return name;
+  throw invalid(
+    "name",
+    `must be 1 to ${tokenNameLengthMax} characters from A-Z a-z 0-9 . _ -, with others percent-encoded, such as %2F`,
+  );
 }
 
 /** Validates the requested grants and returns them in the cluster's storage order. */

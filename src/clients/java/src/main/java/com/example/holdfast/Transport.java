@@ -195,7 +195,8 @@ final class Transport {
       return "the certificate of " + origin + " is not valid yet; check this machine's clock";
     } else if (hasCause(e, CertificateException.class)) {
       return "the certificate of " + origin + " is not trusted (" + e.getMessage()
-          + "); set HOLDFAST_CA to the cluster's ca.crt, and use the node's address from the cluster file";
+          + "); set HOLDFAST_CA to the cluster's ca.crt, and use the node's address from the cluster file"
+          + ", or write http:// if the cluster allows plain connections";
     } else if (e instanceof TimeoutException) {
       return e.getMessage();
     } else if (e instanceof ProtocolException) {
