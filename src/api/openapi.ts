@@ -8,7 +8,7 @@ import { claimIdPattern, lockNameBytesMax, sessionIdPattern } from "./names.ts";
 import { responseSchemas } from "./responses.ts";
 import { codesOf, routeResponses } from "./route-responses.ts";
 import { type Route, type RouteId, routeIds, routeOf } from "./routes.ts";
-import type { Schema } from "./schema.ts";
+import { isNumberPattern, type Schema } from "./schema.ts";
 import { batchMax, batchOperations } from "./schemas.ts";
 
 export interface OpenApiDocument {
@@ -137,7 +137,8 @@ function queryParameters({ query }: Route): readonly Parameter[] {
     in: "query" as const,
     required: query.required?.includes(name) ?? false,
     ...(description === undefined ? undefined : { description }),
-    schema,
+    // A query has only strings, so the node validates a number by its digits.
+    schema: isNumberPattern(schema.pattern) ? { type: "integer", format: "int64", minimum: 0 } : schema,
   }));
 }
 

@@ -301,7 +301,13 @@ export const responseSchemas = {
   ),
   EndedClaim: shape(
     { ...claimIdentity, state: literal("ended"), reason: text, revision },
-    { fence, heldMs: count, mutualExclusion, ack },
+    {
+      fence,
+      heldMs: count,
+      mutualExclusion,
+      ack,
+      hint: { ...text, description: "Set if a release seems to have used a lock's name as the claim ID." },
+    },
   ),
   Blocker: shape(
     { ...claimIdentity, label: text, metadata: strings },
@@ -469,6 +475,7 @@ export const responseSchemas = {
   PageFile: { type: "string" },
   /** Binary data. */
   Backup: { type: "string" },
+  BackupConfirmation: shape({ node: text }),
   Snapshot: shape({
     node: text,
     index: { ...count, description: "Index of the last log entry that the snapshot includes." },

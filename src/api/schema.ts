@@ -15,11 +15,18 @@ export interface Schema {
   readonly maxLength?: number;
   readonly minProperties?: number;
   readonly pattern?: string;
+  /** Used only in the OpenAPI document. */
+  readonly format?: "int64";
   readonly enum?: readonly string[];
   /** Reference to a named schema. Used only in the OpenAPI document. */
   readonly $ref?: string;
   readonly oneOf?: readonly Schema[];
   readonly allOf?: readonly Schema[];
+}
+
+/** Returns true for the pattern of a numeric query parameter. */
+export function isNumberPattern(pattern: string | undefined): boolean {
+  return /^\^\[0-9\]\{1,\d+\}\$$/.test(pattern ?? "");
 }
 
 export type SchemaFields = Readonly<Record<string, Schema>>;

@@ -64,7 +64,10 @@ describe("the OpenAPI document", () => {
       if (parameter.in === "path") expect(parameter.required).toBe(true);
       if (parameter.in !== "query") continue;
       const { description, ...schema } = query.properties?.[parameter.name] ?? {};
-      expect([parameter.schema, parameter.description]).toEqual([schema, description]);
+      const isNumber =
+        ["1", "a", "1.1"].filter((text) => new RegExp(schema.pattern ?? "").test(text)).join() === "1";
+      expect(parameter.schema).toEqual(isNumber ? { type: "integer", format: "int64", minimum: 0 } : schema);
+      expect(parameter.description).toBe(description);
     }
     if (id !== "batch" && requestBody !== undefined)
       expect(requestBody.content["application/json"]?.schema).toEqual(body);

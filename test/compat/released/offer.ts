@@ -5,7 +5,8 @@
  */
 import type { Command, Option } from "commander";
 import { errorCatalog } from "../../../src/api/errors.ts";
-import { type Operation, openApiDocument, type Response } from "../../../src/api/openapi.ts";
+import { type Operation, openApiDocument, operationIdOf, type Response } from "../../../src/api/openapi.ts";
+import { routeOf as declarationOf, routeIds } from "../../../src/api/routes.ts";
 import { exitCodes } from "../../../src/cli/exit-codes.ts";
 import { createProgram } from "../../../src/cli/program.ts";
 import { clusterFileSchema } from "../../../src/server/config/json-schema.ts";
@@ -157,12 +158,15 @@ function optionOf(option: Option): OfferedOption {
 
 function routeOf({ operationId, parameters, requestBody, responses }: Operation): OfferedRoute {
   const body = requestBody?.content["application/json"]?.schema;
+  // What a node accepts is a query's text, which OpenAPI may describe as a number.
+  const id = routeIds.find((one) => operationIdOf(one) === operationId);
+  const query = id && declarationOf(id).query.properties;
   return {
     operationId,
     parameters: Object.fromEntries(
       parameters.map(({ name, in: location, required, schema }) => [
         `${location} ${name}`,
-        { required, schema: stripAnnotations(schema) },
+        { required, schema: stripAnnotations((location === "query" && query?.[name]) || schema) },
       ]),
     ),
     ...(requestBody === undefined || body === undefined

@@ -178,3 +178,6 @@ export function commonHeaders(options: HttpServerOptions, requestId: string): Re
   }
   return headers;
 }
+
+export const howToRelease =
+  "To release a lock, send DELETE /v1/claims/ID with the claimId from the acquire's response and the Holdfast-Session header.";

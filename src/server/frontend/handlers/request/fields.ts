@@ -111,7 +111,7 @@ export function presentedSession(exchange: Exchange, inBody: string | undefined)
   const sessionId = inBody ?? inHeader;
   if (sessionId === undefined)
     throw badRequest(
-      "A session ID is required. Send it in the Holdfast-Session header or as sessionId in the body.",
+      "A session ID is required. Get one with POST /v1/sessions, and send it in the Holdfast-Session header or as sessionId in the body.",
     );
   if (typeof sessionId !== "string" || !isSessionId(sessionId))
     throw badRequest(`Holdfast-Session is not a valid session ID: it ${sessionIdRule}.`);

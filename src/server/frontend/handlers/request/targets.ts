@@ -3,7 +3,7 @@ import { parse as parseQuery } from "node:querystring";
 import { decodePathPart } from "../../../../api/names.ts";
 import { matchRoute, type RouteMatch } from "../../../../api/routes.ts";
 import type { HandlerRequest } from "../handler-request.ts";
-import type { Problem } from "../render/problems.ts";
+import { howToRelease, type Problem } from "../render/problems.ts";
 import { handlers } from "../routes/table.ts";
 
 /** Resolves the route and query of a request that does not arrive over HTTP. */
@@ -49,18 +49,18 @@ export function unmatched(match: Exclude<RouteMatch, { kind: "route" }>, method:
     case "none":
       return {
         code: "not-found",
-        detail: `No route matches ${method} at this path. See docs/reference/http-api.md.`,
+        detail: `No route matches ${method} at this path. See /openapi.json or docs/reference/http-api.md.`,
       };
     case "unknown-verb":
       return {
         code: "not-found",
-        detail: `A POST to this path must end in one of ${match.verbs.map((verb) => `:${verb}`).join(" ")}.`,
+        detail: `A POST to this path must end in one of ${match.verbs.map((verb) => `:${verb}`).join(" ")}.${match.verbs.some((verb) => verb === "acquire" || verb === "shrink") ? ` ${howToRelease}` : ""}`,
         fields: { verbs: match.verbs },
       };
     default:
       return {
         code: "method-not-allowed",
-        detail: `This path does not support ${method}. Allowed: ${match.allow.join(", ")}.`,
+        detail: `This path does not support ${method}. Allowed: ${match.allow.join(", ")}.${method === "DELETE" ? ` ${howToRelease}` : ""}`,
         fields: { allow: match.allow },
       };
   }

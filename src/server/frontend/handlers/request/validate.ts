@@ -5,6 +5,8 @@
 import { Ajv, type ErrorObject, type ValidateFunction } from "ajv";
 import { claimIdPattern, claimIdRule, sessionIdPattern, sessionIdRule } from "../../../../api/names.ts";
 import { routeIds, routeOf } from "../../../../api/routes.ts";
+import { isNumberPattern } from "../../../../api/schema.ts";
+import { timestampPattern } from "../../../../api/schemas.ts";
 import type { FieldError } from "../../../../api/types.ts";
 import type { Problem } from "../render/problems.ts";
 
@@ -69,13 +71,17 @@ function invalidFields(schemaErrors: readonly ErrorObject[], where: string): Pro
 const rules: ReadonlyMap<string, string> = new Map([
   [sessionIdPattern, sessionIdRule],
   [claimIdPattern, claimIdRule],
+  [timestampPattern, "must be a timestamp such as 2027-01-31T00:00:00Z"],
 ]);
 
 function fieldError({ instancePath, keyword, params, message }: ErrorObject, where: string): FieldError {
   const extra = params["additionalProperty"];
   const path = keyword === "additionalProperties" ? `${instancePath}/${String(extra)}` : instancePath;
   const allowed = params["allowedValues"];
-  const rule = rules.get(String(params["pattern"]));
+  const pattern = String(params["pattern"]);
+  const rule = isNumberPattern(pattern)
+    ? "must be a nonnegative integer within its range"
+    : rules.get(pattern);
   // The 0.2.0 CLI matches on the text of the unknown-field message.
   const description =
     keyword === "additionalProperties"

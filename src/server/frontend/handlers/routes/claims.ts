@@ -23,6 +23,7 @@ import { exitCodeVersion, jobsVersion } from "../../../../core/locks/versions.ts
 import type { View } from "../../../node/contract.ts";
 import type { AppliedProposal, Exchange, ReadQuery } from "../exchange.ts";
 import { claimUnknown, endedClaim, problemForOutcome } from "../render/outcomes.ts";
+import { howToRelease } from "../render/problems.ts";
 import { claimView } from "../render/views.ts";
 import {
   acquireProposal,
@@ -167,10 +168,25 @@ export function releaseClaim(exchange: Exchange): void {
   exchange.write(
     { kind: "release", sessionId, claimId, exitCode, ...(report && { report }) },
     ({ outcome, view }) => {
-      if (outcome.kind === "released") exchange.respond(200, claimView(outcome.claim, view));
-      else exchange.problem(problemForOutcome(outcome, view));
+      if (outcome.kind !== "released") return exchange.problem(problemForOutcome(outcome, view));
+      const released = claimView(outcome.claim, view);
+      // Releasing an unknown ID succeeds, because it cancels an acquire that is still in flight.
+      const isLockName =
+        outcome.claim.grant === undefined && holdsName(outcome.claim, released.claimId, view);
+      const hint = `This is the name of a lock, which is still held. ${howToRelease}`;
+      exchange.respond(200, isLockName ? { ...released, hint } : released);
     },
   );
+}
+
+/** Looks only at the caller's own session, so that the hint reveals nothing about other clients' locks. */
+function holdsName({ session }: Claim, name: string, { state }: View): boolean {
+  let checked = 0;
+  for (const holder of state.resources.get(name)?.holders ?? []) {
+    if (holder.session === session) return true;
+    if (++checked === 100) break;
+  }
+  return false;
 }
 
 export function shrinkClaim(exchange: Exchange): void {
