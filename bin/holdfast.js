@@ -14,6 +14,8 @@ if (major < 20 || (major === 20 && minor < 19)) {
   process.stderr.write(`holdfast: ${text}\n`);
   process.exitCode = 78;
 } else if (existsSync(program)) {
+  // A node that has not read its configuration yet has nothing to reload.
+  if (process.argv[2] === "server") process.on("SIGHUP", () => {});
   // Exit with 13 if `main` never settles, as Node does for top-level await, which Node 12 cannot parse.
   process.exitCode = 13;
   import(program.href)

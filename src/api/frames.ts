@@ -18,6 +18,9 @@ export const movedCode = 4307;
 /** Asks a follower to proxy a request or a WebSocket to the leader, instead of redirecting the client. */
 export const passOnHeader = "holdfast-pass-on";
 
+/** On a backup request: the caller will confirm that it has stored the backup, so the download does not count. */
+export const confirmsHeader = "holdfast-confirms";
+
 /** In a response, the node's cluster ID. In a request, the ID that the node must have to serve it. */
 export const clusterHeader = "holdfast-cluster";
 

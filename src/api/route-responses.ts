@@ -169,6 +169,7 @@ export const routeResponses: Readonly<Record<RouteId, RouteResponses>> = {
   },
   "make-snapshot": { ok: { 200: "Snapshot" }, codes: [], by: "node" },
   "get-backup": { ok: { 200: "Backup" }, codes: [], by: "read" },
+  "confirm-backup": { ok: { 200: "BackupConfirmation" }, codes: [], by: "node" },
   "get-settings": { ok: { 200: "Settings" }, codes: [], by: "read" },
   "put-settings": { ok: { 200: "Settings" }, codes: [], by: "write" },
   livez: { ok: { 200: "Health" }, codes: [], by: "process" },

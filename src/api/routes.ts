@@ -469,6 +469,17 @@ export const routes = {
     query: readQuery,
     summary: "Download a backup of the full state, for `cluster restore`",
   },
+  "confirm-backup": {
+    method: "POST",
+    needs: "backup",
+    admission: "ordinary",
+    isOfAll: true,
+    path: "/v1/cluster",
+    verb: "confirm-backup",
+    query: noQuery,
+    body: noBody,
+    summary: "Record in the node's metrics that a backup downloaded with `Holdfast-Confirms: yes` is stored",
+  },
   "get-settings": {
     method: "GET",
     needs: "monitor",

@@ -5,6 +5,7 @@
 import { styleText } from "node:util";
 import { directionMarks, printable } from "../base/printable.ts";
 import type { CliFailure } from "./exit-codes.ts";
+import { withPriority } from "./journal.ts";
 
 export const outputFormats = ["text", "json", "ndjson"] as const;
 export type OutputFormat = (typeof outputFormats)[number];
@@ -49,7 +50,7 @@ export function createOutput(format: OutputFormat) {
     note: (event: string, text: string, fields: Fields = {}): void =>
       write(process.stderr, isText ? text : jsonOf({ event, ...fields, text })),
     failure: (failure: CliFailure): void =>
-      write(process.stderr, isText ? formatFailure(failure) : failureJson(failure)),
+      write(process.stderr, withPriority("error", isText ? formatFailure(failure) : failureJson(failure))),
   };
 }
 

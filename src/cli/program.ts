@@ -29,12 +29,12 @@ export function createProgram(host: ProgramHost, version: string): Command {
     .configureOutput(host.output ?? {})
     .showSuggestionAfterError(true)
     .exitOverride();
-  declareAll(program, host, "Nodes:", nodeCommands);
   declareAll(program, host, "Locks:", lockCommands, connection);
   declareAll(program, host, "Jobs:", jobCommands, connection);
   declareAll(program, host, "Notes:", noteCommands, connection);
   declareAll(program, host, "Semaphores:", semaphoreCommands, connection);
   declareAll(program, host, "Sessions:", sessionCommands, connection);
+  declareAll(program, host, "Nodes:", nodeCommands);
   declareAll(program, host, "Cluster:", clusterCommands, connection);
   declareAll(program, host, "Access control:", accessCommands, connection);
   declareAll(program, host, "Coding agents:", agentCommands, connection);

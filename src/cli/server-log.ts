@@ -7,6 +7,7 @@ import { logEvents } from "../base/log-events.ts";
 import type { Logger, LogLevel } from "../base/logger.ts";
 import { printable } from "../base/printable.ts";
 import type { CliFailure } from "./exit-codes.ts";
+import { withPriority } from "./journal.ts";
 import type { OutputFormat } from "./output.ts";
 import { jsonOf } from "./output.ts";
 
@@ -28,9 +29,12 @@ export function createServerLog(
     const fields = Object.fromEntries(
       Object.entries(rawFields).map(([name, value]) => [name, truncate(value, charactersMax[level])]),
     );
-    if (format === "text") return write(`${formatLine(time, level, event, fields)}\n`);
     const message = fields["text"] ?? logEvents[event];
-    write(`${jsonOf({ time, level, node, event, message, ...fields })}\n`);
+    const line =
+      format === "text"
+        ? formatLine(time, level, event, fields)
+        : jsonOf({ time, level, node, event, message, ...fields });
+    write(`${withPriority(level, line)}\n`);
   };
 }
 

@@ -78,6 +78,8 @@ export interface ServerOptions {
 }
 
 export interface Server {
+  /** Resolves once the stored state is loaded, or after `fail` has been called instead. */
+  readonly started: Promise<void>;
   readonly httpPort: number;
   readonly peerPort: number;
   /** Applies the settings that can change at runtime: the `security` keys and new certificates. */
@@ -156,6 +158,7 @@ function certificatesOf({ config, id, log }: ServerOptions, host: string): Certi
 }
 
 class RunningServer implements Server {
+  started: Promise<void> = Promise.resolve();
   readonly #options: ServerOptions;
   readonly #self: MemberConfig;
   readonly #modules: FrontendModules;
@@ -265,7 +268,9 @@ class RunningServer implements Server {
     this.#http = await createHttpServer({ ...clients, others }, listener);
     await checkNotLoopback(config, this.#self, { port: "peer", boundHost: this.#transport.host });
     await checkNotLoopback(config, this.#self, { port: "http", boundHost: this.#http.host });
-    void this.#openThenDrive(directory);
+    const driving = this.#openThenDrive(directory);
+    // A new node has nothing to load, and may wait for its cluster indefinitely.
+    if (directory.kind === "founded") this.started = driving;
   }
 
   #createTransport(directory: NewDirectory | BootstrappedDirectory): Promise<TcpTransport> {

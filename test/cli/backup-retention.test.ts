@@ -2,7 +2,12 @@
 import { readdirSync, writeFileSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
 import { describe, expect, it, onTestFinished } from "vitest";
-import { type BackupSeries, nextBackupPath, pruneBackups } from "../../src/cli/backup/retention.ts";
+import {
+  type BackupSeries,
+  listBackups,
+  nextBackupPath,
+  pruneBackups,
+} from "../../src/cli/backup/retention.ts";
 import { temporaryDirectory } from "../support/temporary-directory.ts";
 
 function createSeries(): BackupSeries {
@@ -22,7 +27,7 @@ describe("backup retention", () => {
     const series = createSeries();
     const old = [8, 9, 10].map((day) => writeBackup(series, day));
 
-    const removed = pruneBackups(series, 2, writeBackup(series, 11));
+    const removed = pruneBackups(listBackups(series), 2, writeBackup(series, 11));
 
     expect(removed).toEqual([old[1], old[0]]);
     expect(readdirSync(series.directory).sort()).toEqual([
@@ -36,9 +41,20 @@ describe("backup retention", () => {
     writeBackup(series, 20);
     const latest = writeBackup(series, 1);
 
-    pruneBackups(series, 1, latest);
+    pruneBackups(listBackups(series), 1, latest);
 
     expect(readdirSync(series.directory)).toEqual([basename(latest)]);
+  });
+
+  it("keeps the backups of concurrent runs", () => {
+    const series = createSeries();
+    writeBackup(series, 1);
+    const earlier = listBackups(series);
+    const concurrent = [writeBackup(series, 3), writeBackup(series, 2)];
+
+    for (const latest of concurrent) pruneBackups(earlier, 1, latest);
+
+    expect(listBackups(series)).toEqual(concurrent);
   });
 
   it("keeps other clusters' backups and other files", () => {
@@ -46,7 +62,7 @@ describe("backup retention", () => {
     writeBackup({ ...series, clusterName: "prod-eu" }, 1);
     writeFileSync(join(series.directory, "prod-before-upgrade.backup"), "");
 
-    expect(pruneBackups(series, 1, writeBackup(series, 2))).toEqual([]);
+    expect(pruneBackups(listBackups(series), 1, writeBackup(series, 2))).toEqual([]);
     expect(readdirSync(series.directory)).toHaveLength(3);
   });
 

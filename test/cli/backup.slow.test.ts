@@ -1,5 +1,5 @@
 /** The destinations of `holdfast cluster backup`, against a real node. */
-import { mkdirSync, readdirSync } from "node:fs";
+import { existsSync, mkdirSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { readBackup } from "../../src/server/snapshots/backup-file.ts";
@@ -18,6 +18,16 @@ function backUpInShell(redirection: string) {
   const script = `set -o pipefail; ${commandLine(["cluster", "backup", "-", "-o", "json"])} ${redirection}`;
   return startFile("bash", ["-c", script], { environment: { HOLDFAST_ENDPOINTS: cluster.urls.join() } })
     .ended;
+}
+
+function shell(script: string) {
+  const prelude = `set -eo pipefail; holdfast() { ${commandLine([])} "$@"; }`;
+  const environment = {
+    HOLDFAST_ENDPOINTS: cluster.urls.join(),
+    HOLDFAST_CONFIG: cluster.configPath,
+    HOLDFAST_ID: "n1",
+  };
+  return startFile("bash", ["-c", `${prelude}\n${script}`], { environment, cwd: cluster.directory }).ended;
 }
 
 async function lastBackupSeconds(): Promise<number> {
@@ -46,13 +56,52 @@ describe("cluster backup", () => {
     expect(stderr).toContain(`"sha256":"${(await readBackup(file)).sha256}"`);
   });
 
-  it("fails if the reader of stdout has exited", async () => {
+  it.each([
+    [
+      "a link to stdout",
+      "ln -s /dev/stdout out; holdfast cluster backup out --force | cat > got; test -L out",
+    ],
+    ["a named pipe", "mkfifo out; cat out > got & holdfast cluster backup out; wait; test -p out"],
+    ["a link to a file", "touch got; ln -s got out; holdfast cluster backup out --force; test -L out"],
+    ["a dangling link", "ln -s got out; holdfast cluster backup out; test -L out"],
+  ])("writes through %s", async (_, script) => {
+    const { code, stderr } = await shell(`rm -f out got; ${script}`);
+
+    expect(code, stderr).toBe(0);
+    expect((await readBackup(join(cluster.directory, "got"))).bytes).toBeGreaterThan(0);
+  });
+
+  it("restores from a pipe after gzip, and rejects a truncated or compressed backup", async () => {
+    const whole = await shell(`holdfast cluster backup - | gzip > b.gz
+      gzip -dc b.gz | holdfast cluster restore - --data one
+      holdfast cluster restore <(gzip -dc b.gz) --data two
+      gzip -dc b.gz | cmp - one/backup; cmp one/backup two/backup`);
+    const truncated = await shell("head -c 100 b.gz | gzip -dc | holdfast cluster restore - --data none");
+    const compressed = await shell("holdfast cluster restore b.gz --data none");
+
+    expect(whole).toMatchObject({ code: 0 });
+    expect(truncated).toMatchObject({ code: 73, stderr: expect.stringContaining("stdin is not a complete") });
+    expect(compressed).toMatchObject({ code: 73, stderr: expect.stringContaining("gzip -dc") });
+    expect(existsSync(join(cluster.directory, "none"))).toBe(false);
+  });
+
+  it("leaves a backup after concurrent runs with --keep 1", async () => {
+    const { stdout } = await shell(
+      "mkdir shared; for i in 1 2 3 4; do holdfast cluster backup shared --keep 1 >&2 & done; wait; ls shared",
+    );
+
+    expect(stdout).toMatch(/^(.*\.backup\n)+$/);
+  });
+
+  it("fails if the reader of stdout has exited, and then is not recorded in the metrics", async () => {
     const fifo = join(cluster.directory, "fifo");
     await startFile("mkfifo", [fifo]).ended;
+    const before = await lastBackupSeconds();
 
     const { code, stderr } = await backUpInShell(`3<> ${fifo} > ${fifo} 3<&-`);
 
     expect([code, stderr]).toEqual([73, expect.stringContaining("cannot write the backup to stdout")]);
+    expect(await lastBackupSeconds()).toBe(before);
   });
 
   it("keeps the latest files in a directory, and deletes none after a failure", async () => {

@@ -33,7 +33,7 @@ start() {
   user=$(value User)
   install -d -o "$user" -g "$(value Group)" -m "$(value StateDirectoryMode)" "/var/lib/$(value StateDirectory)"
   mapfile -t variables < <(
-    value Environment
+    value Environment | grep -v PID_FILE
     for path in $(value EnvironmentFile); do grep -sv '^#' "${path#-}" || true; done
   )
   command=(env -i PATH=/usr/bin:/bin "${variables[@]}")

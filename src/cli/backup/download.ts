@@ -3,7 +3,8 @@
  * the follower that responded, so one reachable node is enough.
  */
 import type { IncomingMessage } from "node:http";
-import { clusterHeader, passOnHeader } from "../../api/frames.ts";
+import { clusterHeader, confirmsHeader, passOnHeader } from "../../api/frames.ts";
+import { errorMessageOf } from "../../base/error-message.ts";
 import { classify, exchange, open, readResponse } from "../../clients/typescript/cli-requests.ts";
 import { problemOf } from "../../clients/typescript/cli-values.ts";
 import { apiFailure } from "../api-failure.ts";
@@ -20,6 +21,7 @@ const idleMsMax = 60_000;
 const probeTimeoutMs = 1_000;
 /** The same, when the alternative is a stale backup. */
 const lastProbeTimeoutMs = 5_000;
+const confirmTimeoutMs = 10_000;
 const redirectsMax = 5;
 
 type Cluster = Pick<HttpClient["plain"], "isAnonymous" | "clusterId">;
@@ -31,14 +33,19 @@ export async function downloadBackup<Received>(
   receive: (parts: AsyncIterable<Uint8Array>) => Promise<Received>,
 ): Promise<Received> {
   const { BackupError } = await import("../../server/snapshots/backup-file.ts");
-  // The request starts only when `receive` reads. If it cannot create its file, no node records a backup.
+  let servedBy = "";
+  // The request starts only when `receive` reads, so a file that cannot be created costs no snapshot.
   async function* partsFrom(endpoint: string): AsyncGenerator<Uint8Array, void> {
-    yield* await requestBackup(endpoint, cluster, output);
+    const { base, message } = await requestBackup(endpoint, cluster, output);
+    servedBy = base;
+    yield* message;
   }
   let failure: CliError | undefined;
   for (const endpoint of cluster.endpoints) {
     try {
-      return await receive(partsFrom(endpoint));
+      const received = await receive(partsFrom(endpoint));
+      await confirmBackup(servedBy, cluster, output);
+      return received;
     } catch (error) {
       if (error instanceof BackupError && error.kind !== "damaged") throw unusableFileFailure(error);
       // Prefer an error response over a connection error, because it is more informative.
@@ -51,13 +58,30 @@ export async function downloadBackup<Received>(
   throw failure ?? downloadFailure("no endpoints to try");
 }
 
+/** Reports that the backup is stored, which is what the overdue alert tracks. Never rejects. */
+async function confirmBackup(base: string, { isAnonymous }: Cluster, output: Output): Promise<void> {
+  const options = { method: "POST", isAnonymous, signal: AbortSignal.timeout(confirmTimeoutMs) } as const;
+  const failure = await exchange(`${base}/v1/cluster:confirm-backup`, options).then(
+    // A node before 0.5.0 lacks the route, and has already recorded the download.
+    ({ status }) => (status === 200 || status === 404 ? undefined : `status ${status}`),
+    errorMessageOf,
+  );
+  if (failure === undefined) return;
+  const text = `the backup is stored, but the node did not record that (${failure}), so HoldfastBackupOverdue may fire`;
+  output.note("warning", `warning: ${text}`);
+}
+
 function downloadFailure(reason: string): CliError {
   const detail = `could not download a complete backup from any node (${reason})\nCheck \`holdfast cluster status\`, then retry.`;
   return new CliError({ exitCode: exitCodes.unavailable, code: "broken-off", detail });
 }
 
 /** Requests the backup, following redirects to the leader. */
-async function requestBackup(endpoint: string, cluster: Cluster, output: Output): Promise<IncomingMessage> {
+async function requestBackup(
+  endpoint: string,
+  cluster: Cluster,
+  output: Output,
+): Promise<{ readonly base: string; readonly message: IncomingMessage }> {
   const { clusterId } = cluster;
   let base = endpoint;
   let mode: "direct" | "proxied" | "stale" = "direct";
@@ -77,7 +101,7 @@ async function requestBackup(endpoint: string, cluster: Cluster, output: Output)
     }
     if (isBackup) {
       maybeWarnStale(message, output);
-      return message;
+      return { base, message };
     }
     if (result.kind === "redirect") {
       const timeoutMs = mode === "direct" ? probeTimeoutMs : lastProbeTimeoutMs;
@@ -123,6 +147,7 @@ async function openStream(
   passOn: boolean,
 ): Promise<IncomingMessage> {
   const headers = {
+    [confirmsHeader]: "yes",
     ...(clusterId !== undefined && { [clusterHeader]: clusterId }),
     ...(passOn && { [passOnHeader]: "yes" }),
   };

@@ -1,21 +1,44 @@
 /** The checks and warnings that `cluster restore` and `install --restore` share. Never writes. */
+import { createReadStream } from "node:fs";
 import { countSessions, type LockState } from "../../core/locks/records.ts";
-import type { Backup } from "../../server/snapshots/backup-file.ts";
-import { CliError, exitCodes } from "../exit-codes.ts";
+import type { BufferedBackup } from "../../server/snapshots/backup-file.ts";
+import { CliError, exitCodes, usageError } from "../exit-codes.ts";
 import { unusableFileFailure } from "./unusable-file.ts";
 
 const tokenNamesShownMax = 20;
+/** The first bytes of compressed files, and the programs that read them. */
+const compressions = Object.entries({
+  "1f8b08": "gzip",
+  "28b52ffd": "zstd",
+  fd377a58: "xz",
+  "425a68": "bzip2",
+});
 
-/** Reads and verifies a backup. Rejects with CliError if this host must not restore it. */
-export async function readRestorable(path: string, ignoresClock: boolean): Promise<Backup> {
-  const { BackupError, readBackup } = await import("../../server/snapshots/backup-file.ts");
-  const backup = await readBackup(path).catch((error: Error) => {
+/** Reads and verifies a backup from a file, a pipe or `-`. Rejects with CliError if this host must not restore it. */
+export async function readRestorable(path: string, ignoresClock: boolean): Promise<BufferedBackup> {
+  if (path === "-" && process.stdin.isTTY) throw usageError("pipe a backup to stdin, or pass its file");
+  const { BackupError, loadBackup } = await import("../../server/snapshots/backup-file.ts");
+  const backup = await loadBackup(partsOf(path), path === "-" ? "stdin" : path).catch((error: Error) => {
     if (error instanceof BackupError && error.kind === "newer") throw unusableFileFailure(error);
     const detail = `${error.message}\nPass a complete file written by \`holdfast cluster backup\`.`;
     throw new CliError({ exitCode: exitCodes.cannotCreate, code: "no-backup", detail }, error);
   });
   checkClock(backup.loaded.state.wallMs, ignoresClock);
   return backup;
+}
+
+async function* partsOf(path: string): AsyncGenerator<Buffer, void> {
+  const isStdin = path === "-" || path === "/dev/stdin";
+  let isFirst = true;
+  for await (const part of (isStdin ? process.stdin : createReadStream(path)) as AsyncIterable<Buffer>) {
+    const compression = compressions.find(
+      ([magic]) => isFirst && part.toString("hex", 0, 4).startsWith(magic),
+    );
+    if (compression !== undefined)
+      throw new Error(`it is compressed; pipe it through \`${compression[1]} -dc\`, and restore from -`);
+    isFirst = false;
+    yield part;
+  }
 }
 
 /**

@@ -3,7 +3,7 @@
  * Never deletes a file with any other name, so clusters with different names can share a directory.
  */
 import { readdirSync, rmSync } from "node:fs";
-import { basename, join } from "node:path";
+import { dirname, join } from "node:path";
 import { errorMessageOf } from "../../base/error-message.ts";
 import { namePattern } from "../../server/config/values.ts";
 import { CliError, exitCodes } from "../exit-codes.ts";
@@ -21,24 +21,32 @@ export function nextBackupPath(series: BackupSeries, now: Date): string {
   return join(series.directory, `${prefixOf(series)}${now.toISOString().replace(/[-:]/g, "")}.backup`);
 }
 
-/**
- * Deletes all but `keep` backups, oldest first, and returns their paths. `latest` always stays: after a clock
- * correction, its name may not sort last.
- */
-export function pruneBackups(series: BackupSeries, keep: number, latest: string): readonly string[] {
+/** Returns the paths of the complete backups, newest first. */
+export function listBackups(series: BackupSeries): readonly string[] {
   const prefix = prefixOf(series);
   try {
-    const expired = readdirSync(series.directory)
+    return readdirSync(series.directory)
       .filter((name) => name.startsWith(prefix) && suffixPattern.test(name.slice(prefix.length)))
-      .filter((name) => name !== basename(latest))
       .sort()
       .reverse()
-      .slice(keep - 1)
       .map((name) => join(series.directory, name));
+  } catch (error) {
+    const detail = `cannot list the backups: ${errorMessageOf(error)}\nCheck the permissions of ${series.directory}.`;
+    throw new CliError({ exitCode: exitCodes.cannotCreate, code: "unusable", detail }, error);
+  }
+}
+
+/**
+ * Deletes all but `keep` backups, oldest first, and returns their paths. `earlier` must have been listed before
+ * `latest` was written. Two runs then never delete each other's backups, whatever their clocks say.
+ */
+export function pruneBackups(earlier: readonly string[], keep: number, latest: string): readonly string[] {
+  const expired = earlier.filter((path) => path !== latest).slice(keep - 1);
+  try {
     for (const path of expired) rmSync(path, { force: true });
     return expired;
   } catch (error) {
-    const detail = `wrote ${latest}, but cannot delete older backups: ${errorMessageOf(error)}\nCheck the permissions of ${series.directory}.`;
+    const detail = `wrote ${latest}, but cannot delete older backups: ${errorMessageOf(error)}\nCheck the permissions of ${dirname(latest)}.`;
     throw new CliError({ exitCode: exitCodes.cannotCreate, code: "unusable", detail }, error);
   }
 }

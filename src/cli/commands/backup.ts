@@ -10,15 +10,16 @@ import { countSessions } from "../../core/locks/records.ts";
 import { mustSucceed } from "../api-failure.ts";
 import { downloadBackup, snapshotTimeoutMs } from "../backup/download.ts";
 import { formatRestoreWarnings, readRestorable, tokenNamesOf } from "../backup/restorable.ts";
-import { nextBackupPath, pruneBackups } from "../backup/retention.ts";
+import { listBackups, nextBackupPath, pruneBackups } from "../backup/retention.ts";
+import { backupTargetOf, storeBackup } from "../backup/target.ts";
 import { unusableFileFailure } from "../backup/unusable-file.ts";
 import type { Invocation, Online } from "../declare.ts";
 import type { Examination } from "../doctor/examine.ts";
 import type { RecoverySource } from "../doctor/salvage.ts";
 import { CliError, exitCodes, usageError } from "../exit-codes.ts";
-import { connect, type HttpClient } from "../http-client.ts";
+import { connect } from "../http-client.ts";
 import { pathOf } from "../operands.ts";
-import { type Output, properties, table } from "../output.ts";
+import { properties, table } from "../output.ts";
 import { formatStartHint, loadNodeConfig, type NodeCommandOptions } from "./server.ts";
 
 export async function snapshot({ options, output }: Online): Promise<void> {
@@ -40,72 +41,55 @@ export interface BackupOptions {
 }
 
 export async function backup({ operands, options, output }: Online<BackupOptions>): Promise<void> {
-  const target = pathOf(operands[0], "file");
-  const { keep } = options;
-  checkTarget(target, options);
+  const path = pathOf(operands[0], "file");
+  const { keep, force } = options;
+  checkDirectory(path, keep);
+  const given = keep === undefined ? backupTargetOf(path, force) : undefined;
   // Probe for a reachable node first, so that during an outage the command fails with the usual message.
   const client = connect(options);
   const view = mustSucceed<ClusterView>(await client.request({ method: "GET", path: "/v1/cluster" })).body;
-  if (target === "-") return backUpToStdout(client, output);
-  const { receiveBackup } = await import("../../server/snapshots/backup-file.ts");
-  const series = { directory: target, clusterName: view.name };
-  const file = keep === undefined ? target : nextBackupPath(series, new Date());
+  const series = { directory: path, clusterName: view.name };
+  const earlier = keep === undefined ? [] : listBackups(series);
+  const file = keep === undefined ? path : nextBackupPath(series, new Date());
+  const target = given ?? { kind: "file", path: file };
   const { loaded, bytes, sha256 } = await downloadBackup(client, output, (parts) =>
-    receiveBackup(parts, file),
+    storeBackup(parts, target),
   );
-  const removed = keep === undefined ? undefined : pruneBackups(series, keep, file);
   const { clusterId, last } = loaded;
+  const fields = { clusterId, revision: last.index, bytes, sha256 };
+  if (target.kind !== "file") {
+    const text = `verified the backup and wrote it to ${path === "-" ? "stdout" : path} (log index ${last.index}, sha256 ${sha256})`;
+    return output.note("backup", text, fields);
+  }
+  const removed = keep === undefined ? undefined : pruneBackups(earlier, keep, file);
   const details = properties({ "cluster id": clusterId, bytes, sha256, removed });
   output.line(
-    { file, clusterId, revision: last.index, bytes, sha256, removed },
+    { file, ...fields, removed },
     `wrote and verified ${file} (log index ${last.index})\n${details}`,
   );
 }
 
-function checkTarget(target: string, { keep, force }: BackupOptions): void {
-  if (target === "-") {
-    if (keep !== undefined) throw usageError("--keep needs a directory, not stdout");
-    if (process.stdout.isTTY) throw usageError("a backup is binary: redirect stdout to a file or a pipe");
-    return;
-  }
-  const isDirectory = existsSync(target) && statSync(target).isDirectory();
-  if (isDirectory === (keep !== undefined)) return isDirectory ? undefined : checkFree(target, force);
+/** `--keep` and a directory go together. */
+function checkDirectory(path: string, keep: number | undefined): void {
+  if (path === "-" && keep !== undefined) throw usageError("--keep needs a directory, not stdout");
+  const isDirectory = path !== "-" && existsSync(path) && statSync(path).isDirectory();
+  if (isDirectory === (keep !== undefined)) return;
   const detail = isDirectory
-    ? `${target} is a directory\nPass a file name, or add --keep COUNT to keep timestamped backups there.`
-    : `${target} is not a directory\nWith --keep, pass an existing directory for the backups.`;
+    ? `${path} is a directory\nPass a file name, or add --keep COUNT to keep timestamped backups there.`
+    : `${path} is not a directory\nWith --keep, pass an existing directory for the backups.`;
   throw new CliError({ exitCode: exitCodes.cannotCreate, code: isDirectory ? "exists" : "unusable", detail });
-}
-
-/** Buffers the backup until it is verified, because bytes written to a pipe cannot be retracted. */
-async function backUpToStdout(client: HttpClient, output: Output): Promise<void> {
-  const { bufferBackup } = await import("../../server/snapshots/backup-file.ts");
-  const { loaded, bytes, sha256, content } = await downloadBackup(client, output, bufferBackup);
-  const error = await new Promise<Error | null | undefined>((done) => process.stdout.write(content, done));
-  if (error) {
-    const detail = `cannot write the backup to stdout (${error.message})\nCheck the command that reads it, then retry.`;
-    throw new CliError({ exitCode: exitCodes.cannotCreate, code: "unusable", detail }, error);
-  }
-  const { clusterId, last } = loaded;
-  const text = `verified the backup and wrote it to stdout (log index ${last.index}, sha256 ${sha256})`;
-  output.note("backup", text, { clusterId, revision: last.index, bytes, sha256 });
-}
-
-function checkFree(path: string, isForced = false): void {
-  if (isForced || !existsSync(path)) return;
-  const detail = `${path} already exists\nChoose another path, or overwrite it with --force.`;
-  throw new CliError({ exitCode: exitCodes.cannotCreate, code: "exists", detail });
 }
 
 export async function restore({ operands, options, output }: Invocation<NodeCommandOptions>): Promise<void> {
   const path = pathOf(operands[0], "file");
   const { clusterName, members } = loadNodeConfig(options, output);
-  const { loaded, sha256 } = await readRestorable(path, options.despiteClock === true);
+  const { loaded, sha256, content } = await readRestorable(path, options.despiteClock === true);
   const { initDataDirectory } = await import("../../server/storage/data-directory.ts");
   const { name, incarnation } = initDataDirectory({
     path: options.data,
     clusterName,
     name: options.id,
-    backup: { path, sha256 },
+    backup: { content, sha256 },
   });
   const { clusterId, last, state } = loaded;
   const sessions = countSessions(state);
@@ -135,7 +119,9 @@ export async function recover({
   if (new Set(paths).size !== paths.length)
     throw usageError("the same data directory was given more than once");
   const { to } = options;
-  checkFree(to, options.force);
+  const target = backupTargetOf(to, options.force);
+  const print = (fields: Readonly<Record<string, unknown>>, text: string): void =>
+    target.kind === "stdout" ? output.note("backup", text, fields) : output.line(fields, text);
   const [
     { createTempDirectory },
     { BackupError },
@@ -166,10 +152,12 @@ export async function recover({
     const directories = found.map(directoryOf);
     const best = mostUpToDate(found);
     if (best === undefined) throw unrecoverableFailure(directories);
-    const { backup, missing, isWhole } = await salvage(best, found, to).catch(failed);
+    const { backup, missing, isWhole } = await salvage(best, found, (parts) =>
+      storeBackup(parts, target),
+    ).catch(failed);
     const { clusterId, last } = backup.loaded;
     const details = { file: to, clusterId, from: best.report.path, term: last.term, revision: last.index };
-    output.line(
+    print(
       { ...details, sha256: backup.sha256, missing, isWhole, directories },
       [
         table(

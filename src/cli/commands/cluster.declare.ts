@@ -195,7 +195,7 @@ export const clusterCommands: CommandTable = {
       "as you would a data directory. Needs the backup or admin role. If the leader is unreachable from this host, a follower",
       "proxies the request. If it cannot, it serves its own state, which may lack the latest writes.",
     ],
-    operands: { file: "output file, - for stdout, or a directory with --keep" },
+    operands: { file: "output file or pipe, - for stdout, or a directory with --keep" },
     options: {
       "--force": "overwrite an existing file",
       "--keep <count>": [
@@ -217,7 +217,7 @@ export const clusterCommands: CommandTable = {
       "sessions end, their locks become available once their leases and lock-delays expire, and fencing tokens resume far above",
       "those in the backup. Never run the old and new clusters at once for the same resources: both could grant the same lock.",
     ],
-    operands: { file: "a file written by `cluster backup`" },
+    operands: { file: "a file written by `cluster backup`, a pipe, or - for stdin" },
     options: {
       ...clusterFile,
       ...ownNode,

@@ -1,22 +1,22 @@
 /**
  * `holdfast install`: brings this host to the state in which it runs one node under systemd. The same command
- * installs, joins, upgrades, reconfigures and restores. `../install/step.ts` explains how.
+ * installs, joins, upgrades, rolls back, reconfigures and restores. `../install/step.ts` explains how.
  */
 import { readFileSync } from "node:fs";
-import { errorMessageOf } from "../../base/error-message.ts";
 import { readIdentity } from "../../server/storage/identity.ts";
 import { formatRestoreWarnings, readRestorable } from "../backup/restorable.ts";
 import type { Invocation } from "../declare.ts";
-import { CliError, exitCodes } from "../exit-codes.ts";
+import { exitCodes } from "../exit-codes.ts";
 import { checkArchive, planProgram, planUnit } from "../install/archive.ts";
 import { planBackups } from "../install/backup-timer.ts";
 import { planCertificates } from "../install/certificates.ts";
 import { type Origin, planData } from "../install/data.ts";
 import { configPath, dataPathOf, nodeUnitFile, nodeUnitOf, stateDirectory } from "../install/layout.ts";
-import { probeSettled } from "../install/probe.ts";
+import { probeAll, probeSettled } from "../install/probe.ts";
+import { planRollback } from "../install/rollback.ts";
 import { planService, type ServiceOptions } from "../install/service.ts";
-import { rejection, type Step } from "../install/step.ts";
-import { isActive, isSuccessful, planFile, planUser } from "../install/system.ts";
+import { perform, rejection, type Step } from "../install/step.ts";
+import { checkHost, isActive, planFile, planUser } from "../install/system.ts";
 import { findTarget, type Target } from "../install/target.ts";
 import type { Output } from "../output.ts";
 import { formatJoinHint } from "./server.ts";
@@ -26,12 +26,14 @@ export interface InstallOptions extends ServiceOptions {
   readonly id?: string;
   readonly join?: boolean;
   readonly restore?: string;
+  readonly rollback?: boolean;
   readonly despiteClock?: boolean;
   readonly backups?: string | true;
   readonly dryRun?: boolean;
 }
 
 export async function install({ options, output }: Invocation<InstallOptions>): Promise<void> {
+  checkArchive();
   checkHost();
   const target = findTarget(options, output);
   const { id } = target.self;
@@ -52,22 +54,11 @@ export async function install({ options, output }: Invocation<InstallOptions>): 
   );
 }
 
-function checkHost(): void {
-  checkArchive();
-  if (process.geteuid?.() !== 0)
-    throw rejection("this command needs root", "Run it with sudo.", exitCodes.notAllowed);
-  if (!isSuccessful("systemctl", "show", "--property=Version"))
-    throw rejection(
-      "systemd is not running on this host",
-      "Use `holdfast init`, and run `holdfast server` under your service manager.",
-    );
-}
-
 async function originOf({ join, restore, despiteClock }: InstallOptions, output: Output): Promise<Origin> {
   if (restore === undefined) return { kind: join === true ? "join" : "bootstrap" };
-  const { loaded, sha256 } = await readRestorable(restore, despiteClock === true);
+  const { loaded, sha256, content } = await readRestorable(restore, despiteClock === true);
   output.note("warning", formatRestoreWarnings(loaded.state));
-  return { kind: "restore", path: restore, sha256 };
+  return { kind: "restore", path: restore, sha256, content };
 }
 
 async function plan(
@@ -77,11 +68,10 @@ async function plan(
   output: Output,
 ): Promise<readonly Step[]> {
   const { config, configSource, self } = target;
+  if (options.rollback === true) return planRollback(target, await probeAll(config.members), options);
   const certificates = planCertificates(target, output);
   const program = planProgram();
-  const health = new Map(
-    await Promise.all(config.members.map(async (one) => [one.id, await probeSettled(one)] as const)),
-  );
+  const health = await probeAll(config.members);
   const established = [...health].flatMap(([id, state]) =>
     id !== self.id && (state === "ready" || state === "unready") ? [id] : [],
   );
@@ -102,17 +92,6 @@ function rejectUnreadable(error: NodeJS.ErrnoException): never {
   if (error.syscall === undefined) throw error;
   const remedy = "Check the paths on the command line, and the files that the error names.";
   throw rejection(`cannot inspect this host: ${error.message}`, remedy, exitCodes.cannotCreate);
-}
-
-async function perform({ text, run }: Step, output: Output): Promise<void> {
-  output.note("step", text);
-  try {
-    await run();
-  } catch (error) {
-    if (error instanceof CliError) throw error;
-    const detail = `could not ${text}: ${errorMessageOf(error)}\nFix the cause and run this command again: it resumes at this step.`;
-    throw new CliError({ exitCode: exitCodes.cannotCreate, code: "step-failed", detail }, error);
-  }
 }
 
 /** Reports the node's state, and the operator's next step. */

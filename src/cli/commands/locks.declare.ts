@@ -263,7 +263,7 @@ export const lockCommands: CommandTable = {
     load: async () => (await import("./watch.ts")).watch,
   },
   "check <sequencer...>": {
-    summary: "validate sequencers (fencing tokens): exit 0 if all are current, 1 if not",
+    summary: "validate sequencers, which name a hold: exit 0 if all are current, 1 if not",
     details: [
       "For scripts that receive a holder's sequencer ($HOLDFAST_SEQUENCER). Treat any status other than `current` as invalid. The",
       "hold may end before the response arrives, so where possible, also check fencing tokens at the protected resource.",

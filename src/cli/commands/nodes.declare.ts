@@ -56,13 +56,17 @@ export const nodeCommands: CommandTable = {
         (option) => option.conflicts("restore"),
       ],
       "--restore <file>": [
-        "bootstrap a new cluster from this backup, and move existing data aside",
+        "bootstrap a new cluster from this backup (- for stdin), and move existing data aside",
         nonEmpty,
       ],
       "--despite-clock": "restore even if the backup's timestamp is in the future",
       "--backups [token-file]": [
         "schedule daily backups on this host; a secured cluster needs a token with the backup role",
         (option) => option.conflicts(["join", "restore"]),
+      ],
+      "--rollback": [
+        "return to the release that this host ran before its last upgrade",
+        (option) => option.conflicts(["config", "join", "restore", "backups"]),
       ],
       "--force": "restart the node even if that interrupts the quorum",
       "--within <duration>": [
@@ -78,6 +82,25 @@ export const nodeCommands: CommandTable = {
       "holdfast install --restore monday.backup --dry-run": "show what a restore would do",
     },
     load: async () => (await import("./install.ts")).install,
+  },
+  uninstall: {
+    summary: "stop this host's node, and remove what `install` created",
+    details: [
+      "Run this as root. It removes the units, the backup timer and the program, and keeps data, keys and backups unless told to",
+      "delete them. The node stays a member until `holdfast cluster remove` or `replace`.",
+    ],
+    options: {
+      "--delete-data": "also delete /var/lib/holdfast, including data from before a restore",
+      "--delete-keys":
+        "also delete /etc/holdfast: the cluster file, the certificates and the backups' access token",
+      "--delete-backups": "also delete this cluster's backups in /var/lib/holdfast-backup",
+      "--force": "stop the node even if the cluster loses its quorum",
+      "--dry-run": "print the steps without performing them",
+    },
+    examples: {
+      "holdfast uninstall --delete-data --delete-keys": "retire a host, and keep only its backups",
+    },
+    load: async () => (await import("./uninstall.ts")).uninstall,
   },
   init: {
     summary: "initialize a node's data directory",
@@ -112,6 +135,10 @@ export const nodeCommands: CommandTable = {
       ...clusterFile,
       ...ownNode,
       ...overrides,
+      "--pid-file <file>": [
+        "write the process ID here once the node has loaded its data and listens",
+        (option) => option.env("HOLDFAST_PID_FILE"),
+      ],
       "--until-stdin-ends": [
         "exit when stdin is closed, and leave SIGINT to the parent process",
         (option) => option.hideHelp(),

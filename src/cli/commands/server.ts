@@ -2,10 +2,11 @@
  * `holdfast init` and `server`: initialize a node's data directory, and run the node until it is stopped or
  * fails. `server` never creates a data directory.
  */
-import { existsSync } from "node:fs";
+import { existsSync, rmSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { isatty } from "node:tty";
 import { setFlagsFromString } from "node:v8";
+import { errorMessageOf } from "../../base/error-message.ts";
 import type { Logger } from "../../base/logger.ts";
 import { sleep } from "../../clients/typescript/cli-requests.ts";
 import { loadClusterFile } from "../../server/config/cluster-file.ts";
@@ -32,6 +33,7 @@ export interface NodeCommandOptions extends ConfigOptions {
   readonly despiteClock?: boolean;
   /** Applies only to `server`. */
   readonly untilStdinEnds?: boolean;
+  readonly pidFile?: string;
 }
 
 /**
@@ -114,7 +116,6 @@ export async function server({ options, output }: Invocation<NodeCommandOptions>
   const warnings: Pick<Output, "note"> =
     output.format === "text" ? output : { note: (_, text) => log("warn", "warning", { text }) };
   const config = loadNodeConfig(options, warnings);
-  const { startServer } = await import("../../server/server.ts");
   let end: (cause: StopCause) => void = () => {};
   const ended = new Promise<StopCause>((resolve) => {
     end = resolve;
@@ -128,24 +129,40 @@ export async function server({ options, output }: Invocation<NodeCommandOptions>
     }
   };
   watchForShutdown(options, end, () => void reload());
-  const starting = startServer({
-    config,
-    id: options.id,
-    dataPath: options.data,
-    version: version(),
-    log,
-    fail: (failure) => end({ kind: "failed", failure }),
-    loaded: () => limitOldGeneration({ servesClients: true }),
-  });
+  const starting = import("../../server/server.ts").then(({ startServer }) =>
+    startServer({
+      config,
+      id: options.id,
+      dataPath: options.data,
+      version: version(),
+      log,
+      fail: (failure) => end({ kind: "failed", failure }),
+      loaded: () => limitOldGeneration({ servesClients: true }),
+    }),
+  );
   // The node may fail during startup, in which case `starting` may never settle.
   const early = await Promise.race([starting.then(() => undefined), ended]);
   optimizeSooner();
+  if (early === undefined && options.pidFile !== undefined) {
+    const isRunning = (await Promise.race([ended, (await starting).started])) === undefined;
+    if (isRunning) writePidFile(options.pidFile);
+  }
   const cause = early?.kind === "failed" ? early : await starting.then(() => ended);
   // After a failure, nothing more may be written, so skip the graceful shutdown.
   if (cause.kind === "failed") throw failureOf(cause.failure);
   log("info", "stopping", { why: cause.why });
   await awaitClose((await starting).close(), log);
   log("info", "stopped", {});
+}
+
+function writePidFile(path: string): void {
+  try {
+    writeFileSync(path, `${process.pid}\n`);
+  } catch (error) {
+    const detail = `cannot write ${path}: ${errorMessageOf(error)}\nPass --pid-file a path in a writable directory.`;
+    throw new CliError({ exitCode: exitCodes.cannotCreate, code: "unusable", detail }, error);
+  }
+  process.once("exit", () => rmSync(path, { force: true }));
 }
 
 /**

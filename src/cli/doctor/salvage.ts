@@ -19,7 +19,7 @@ import {
 } from "../../core/raft/configuration.ts";
 import type { ConfigurationAt, Entry, LogBoundary } from "../../core/raft/types.ts";
 import { chunksOf } from "../../server/node/snapshot-maker.ts";
-import { BackupError, receiveBackup } from "../../server/snapshots/backup-file.ts";
+import { type Backup, BackupError, type BackupParts } from "../../server/snapshots/backup-file.ts";
 import { snapshotsDirectoryName } from "../../server/storage/data-directory.ts";
 import { DamageError } from "../../server/storage/failure.ts";
 import { openDatabase } from "../../server/storage/store-check.ts";
@@ -71,10 +71,14 @@ export function mostUpToDate(found: readonly RecoverySource[]): RecoverySource |
 }
 
 /**
- * Writes the state as of the last entry of `best` to `path`. Rejects with DamageError, BackupError or a
+ * Passes the state as of the last entry of `best` to `store`. Rejects with DamageError, BackupError or a
  * system error.
  */
-export async function salvage(best: RecoverySource, found: readonly RecoverySource[], path: string) {
+export async function salvage(
+  best: RecoverySource,
+  found: readonly RecoverySource[],
+  store: (parts: BackupParts) => Promise<Backup>,
+) {
   const { clusterId = "" } = identityOf(best) ?? {};
   const { state, last, configuration } = best.remains ?? (await replayLog(best));
   if (state.settings === undefined)
@@ -83,7 +87,7 @@ export async function salvage(best: RecoverySource, found: readonly RecoverySour
   const present = new Set(sound.map(identityOf).map((identity) => identity && identityMember(identity)));
   const chunks = chunksOf({ clusterId, last, configuration }, state, stateHash(state));
   return {
-    backup: await receiveBackup(chunks, path),
+    backup: await store(chunks),
     // Voters for which no usable directory was given.
     missing: votersOf(configuration.configuration).filter((voter) => !present.has(voter)),
     // If the directories cover a quorum, the backup contains every acknowledged write. This assumes that no

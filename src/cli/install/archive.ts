@@ -13,18 +13,22 @@ import {
   renameSync,
   rmSync,
   statSync,
-  symlinkSync,
 } from "node:fs";
-import { dirname, join } from "node:path";
+import { dirname, join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { replaceFile, syncDirectory } from "../../server/storage/files.ts";
 import { version } from "../version.ts";
-import { commandPath, programsPath, unitPathOf } from "./layout.ts";
+import {
+  commandPath,
+  installedProgramPattern,
+  previousCommandPath,
+  programsPath,
+  unitPathOf,
+} from "./layout.ts";
 import { rejection, type Step } from "./step.ts";
-import { planFile } from "./system.ts";
+import { planFile, replaceLink } from "./system.ts";
 
 const archivePath = dirname(fileURLToPath(new URL("../../../package.json", import.meta.url)));
-const installedPattern = new RegExp(`^${programsPath}/holdfast-[^/]+-[0-9a-f]{8}$`);
 /** Whatever else is in the directory, such as a cluster's keys, must not become world-readable in /opt. */
 const shippedNames = [
   "bin",
@@ -49,7 +53,7 @@ export function checkArchive(): void {
 }
 
 export function planProgram(): readonly Step[] {
-  if (installedPattern.test(archivePath)) return planLink(join(archivePath, "bin/holdfast"));
+  if (installedProgramPattern.test(archivePath)) return planLink(join(archivePath, "bin/holdfast"));
   const files = shippedNames.flatMap(filesIn);
   const target = join(programsPath, `holdfast-${version()}-${digestOf(files)}`);
   const copy = { text: `copy the program to ${target}`, run: () => copyFiles(files, target) };
@@ -98,11 +102,8 @@ function planLink(launcher: string): readonly Step[] {
   const previous = existing && readlinkSync(commandPath);
   if (previous === launcher) return [];
   const run = (): void => {
-    const temporary = `${commandPath}.tmp`;
-    rmSync(temporary, { force: true });
-    symlinkSync(launcher, temporary);
-    renameSync(temporary, commandPath);
-    syncDirectory(dirname(commandPath));
+    if (previous !== undefined) replaceLink(previousCommandPath, resolve(dirname(commandPath), previous));
+    replaceLink(commandPath, launcher);
   };
   return [
     { text: `link ${commandPath} to ${launcher}${previous === undefined ? "" : ` (was ${previous})`}`, run },

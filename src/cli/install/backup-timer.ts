@@ -6,13 +6,18 @@ import { formatAddress } from "../../base/host-port.ts";
 import { replaceFile } from "../../server/storage/files.ts";
 import { exitCodes } from "../exit-codes.ts";
 import { planUnit } from "./archive.ts";
-import { configDirectory, serviceUser } from "./layout.ts";
+import {
+  backupServiceFile,
+  backupTimerFile,
+  commandPath,
+  configDirectory,
+  serviceUser,
+  unitPathOf,
+} from "./layout.ts";
 import { rejection, type Step } from "./step.ts";
 import { hasContent, isActive, isSuccessful, planFile, runCommand, systemctlStep } from "./system.ts";
 import type { Target } from "./target.ts";
 
-const serviceFile = "holdfast-backup.service";
-const timerFile = "holdfast-backup.timer";
 const environmentPath = `${configDirectory}/backup.env`;
 const tokenPath = `${configDirectory}/backup.token`;
 
@@ -27,17 +32,29 @@ export function planBackups(target: Target, requested: string | true | undefined
       "Create one with `holdfast token set daily-backup backup --to backup.token`, and pass --backups backup.token.",
       exitCodes.usage,
     );
-  const units = [...planUnit(serviceFile), ...planUnit(timerFile)];
+  const units = [...planUnit(backupServiceFile), ...planUnit(backupTimerFile)];
   const files = [
     ...token,
     ...planFile(environmentPath, Buffer.from(environmentOf(target, hasToken))),
     ...units,
     ...(units.length === 0 ? [] : [systemctlStep("daemon-reload")]),
   ];
-  const isWorking = isActive(timerFile) && !isSuccessful("systemctl", "is-failed", serviceFile);
+  const isWorking = isActive(backupTimerFile) && !isSuccessful("systemctl", "is-failed", backupServiceFile);
   if (requested === undefined || (files.length === 0 && isWorking)) return files;
   // The first backup runs now, so that a wrong token is noticed by the operator who supplied it.
-  return [...files, systemctlStep("start", serviceFile), systemctlStep("enable", "--now", timerFile)];
+  return [
+    ...files,
+    systemctlStep("start", backupServiceFile),
+    systemctlStep("enable", "--now", backupTimerFile),
+  ];
+}
+
+/** Keeps the backups on `launcher` after a rollback, because the earlier release may lack the unit's options. */
+export function planBackupProgram(launcher: string): readonly Step[] {
+  const path = unitPathOf(backupServiceFile);
+  if (!existsSync(path)) return [];
+  const unit = readFileSync(path, "utf8").replace(`ExecStart=${commandPath} `, `ExecStart=${launcher} `);
+  return planFile(path, Buffer.from(unit));
 }
 
 function planToken(source: string): readonly Step[] {

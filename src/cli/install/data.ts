@@ -1,21 +1,27 @@
 /** Plans the node's data directory. Never overwrites or deletes one: a restore moves the old directory aside. */
-import { existsSync, readdirSync, readFileSync, renameSync, rmSync } from "node:fs";
+import { existsSync, lstatSync, mkdirSync, renameSync } from "node:fs";
+import { join } from "node:path";
 import { errorMessageOf } from "../../base/error-message.ts";
 import type { Identity } from "../../base/identity.ts";
-import { initDataDirectory } from "../../server/storage/data-directory.ts";
+import { dataNamesIn, initDataDirectory } from "../../server/storage/data-directory.ts";
 import { replaceFile } from "../../server/storage/files.ts";
-import { readIdentity } from "../../server/storage/identity.ts";
+import { identityFileName, readIdentity } from "../../server/storage/identity.ts";
 import { exitCodes } from "../exit-codes.ts";
-import { dataPathOf, nodeUnitOf, stateDirectory } from "./layout.ts";
+import { dataPathOf, nodeUnitOf, serviceUser, stateDirectory } from "./layout.ts";
 import { rejection, type Step } from "./step.ts";
-import { asServiceUser, createServiceDirectory, hasContent, runCommand } from "./system.ts";
+import { asServiceUser, createServiceDirectory, hasContent, isMountPoint, runCommand } from "./system.ts";
 import type { Target } from "./target.ts";
 
 /** How the node gets its first state. */
 export type Origin =
   | { readonly kind: "bootstrap" }
   | { readonly kind: "join" }
-  | { readonly kind: "restore"; readonly path: string; readonly sha256: string };
+  | {
+      readonly kind: "restore";
+      readonly path: string;
+      readonly sha256: string;
+      readonly content: Uint8Array;
+    };
 
 export interface Running {
   /** True if this node's unit is active. */
@@ -24,12 +30,9 @@ export interface Running {
   readonly established: readonly string[];
 }
 
-/** Entries that do not count as data, as for `holdfast init`. */
-const ignoredNames: ReadonlySet<string> = new Set(["lost+found", "identity.json.tmp"]);
-
 export function planData(target: Target, origin: Origin, running: Running): readonly Step[] {
   const path = dataPathOf(target.self.id);
-  const hasData = existsSync(path) && readdirSync(path).some((name) => !ignoredNames.has(name));
+  const hasData = existsSync(path) && dataNamesIn(path).length > 0;
   if (origin.kind === "restore") {
     if (hasData && isRestoredFrom(path, origin.sha256)) return [];
     checkStopped(target, running);
@@ -46,7 +49,7 @@ export function planData(target: Target, origin: Origin, running: Running): read
     );
   const joins = origin.kind === "join";
   const run = (): void => {
-    createServiceDirectory(stateDirectory);
+    prepareDirectory(path);
     asServiceUser(() => initDataDirectory({ ...directoryOf(target), joins }));
   };
   return [{ text: `initialize ${path} to ${origin.kind} the cluster`, run }];
@@ -61,7 +64,7 @@ function checkUsable({ config, self: { id } }: Target, origin: Origin): void {
   const reject = (problem: string, remedy: string): never => {
     throw rejection(`${path} ${problem}`, remedy, exitCodes.cannotCreate);
   };
-  const rejoin = `To join with empty data, stop ${nodeUnitOf(id)}, move the directory aside, and run this with --join.`;
+  const rejoin = `To join with empty data, stop ${nodeUnitOf(id)}, move the directory's contents elsewhere, and run this with --join.`;
   let identity: Identity | undefined;
   try {
     identity = readIdentity(path);
@@ -104,33 +107,47 @@ function receiptOf({ incarnation }: Identity, sha256: string): Uint8Array {
   return Buffer.from(`incarnation ${incarnation}\nbackup ${sha256}\n`);
 }
 
+/** The root of a freshly mounted data disk belongs to root. */
+function prepareDirectory(path: string): void {
+  createServiceDirectory(stateDirectory);
+  if (existsSync(path)) runCommand("chown", "--no-dereference", `${serviceUser}:${serviceUser}`, path);
+}
+
 function moveAsideStep(id: string): Step {
   const path = dataPathOf(id);
+  // A mount point cannot be renamed, and renaming a link would take the node off its data disk.
+  const isOwnDisk = isMountPoint(path) || lstatSync(path).isSymbolicLink();
+  const prefix = `${path}${isOwnDisk ? "/" : "."}before-restore-`;
   let number = 1;
-  while (existsSync(`${path}.before-restore-${number}`)) number++;
-  const aside = `${path}.before-restore-${number}`;
+  while (existsSync(`${prefix}${number}`)) number++;
+  const aside = `${prefix}${number}`;
   const run = (): void => {
     // A crashed node is not active, but systemd may be about to restart it.
     runCommand("systemctl", "stop", nodeUnitOf(id));
-    createServiceDirectory(stateDirectory);
-    asServiceUser(() => renameSync(path, aside));
+    prepareDirectory(path);
+    asServiceUser(() => (isOwnDisk ? moveContents(path, aside) : renameSync(path, aside)));
   };
-  return { text: `move ${path} to ${aside}`, run };
+  return { text: `move ${isOwnDisk ? "the contents of " : ""}${path} to ${aside}`, run };
 }
 
-function restoreStep(target: Target, { path: source, sha256 }: Extract<Origin, { kind: "restore" }>): Step {
+/** Resumes after an interruption. The identity moves first, so that no node starts on a part of its data. */
+function moveContents(path: string, aside: string): void {
+  const staging = `${aside}.part`;
+  mkdirSync(staging, { recursive: true, mode: 0o700 });
+  const move = (name: string): void => renameSync(join(path, name), join(staging, name));
+  if (existsSync(join(path, identityFileName))) move(identityFileName);
+  for (const name of dataNamesIn(path)) if (join(path, name) !== staging) move(name);
+  renameSync(staging, aside);
+}
+
+function restoreStep(target: Target, backup: Extract<Origin, { kind: "restore" }>): Step {
   const directory = directoryOf(target);
   const run = (): void => {
-    // The service user may be unable to read the original.
-    const content = readFileSync(source);
-    const copy = `${directory.path}.restoring`;
-    createServiceDirectory(stateDirectory);
+    prepareDirectory(directory.path);
     asServiceUser(() => {
-      replaceFile(copy, content);
-      const identity = initDataDirectory({ ...directory, backup: { path: copy, sha256 } });
-      replaceFile(`${directory.path}.restored`, receiptOf(identity, sha256));
-      rmSync(copy);
+      const identity = initDataDirectory({ ...directory, backup });
+      replaceFile(`${directory.path}.restored`, receiptOf(identity, backup.sha256));
     });
   };
-  return { text: `restore ${directory.path} from ${source}`, run };
+  return { text: `restore ${directory.path} from ${backup.path === "-" ? "stdin" : backup.path}`, run };
 }

@@ -12,6 +12,10 @@ export const probeIntervalMs = 200;
 const probeTimeoutMs = 3_000;
 const settleMs = 5_000;
 
+export async function probeAll(members: readonly MemberConfig[]): Promise<ReadonlyMap<string, Health>> {
+  return new Map(await Promise.all(members.map(async (one) => [one.id, await probeSettled(one)] as const)));
+}
+
 /** Like `probe`, but gives an unready member a few seconds, because an election makes every member unready. */
 export async function probeSettled(member: MemberConfig): Promise<Health> {
   const deadlineMs = performance.now() + settleMs;

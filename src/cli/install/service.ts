@@ -7,7 +7,7 @@ import { CliError, exitCodes } from "../exit-codes.ts";
 import { configDirectory, dataPathOf, nodeUnitOf } from "./layout.ts";
 import { type Health, probe, probeIntervalMs } from "./probe.ts";
 import { rejection, type Step } from "./step.ts";
-import { isActive, isSuccessful, runCommand, systemctlStep } from "./system.ts";
+import { isActive, isSuccessful, restartUnit, runCommand, systemctlStep } from "./system.ts";
 import type { Target } from "./target.ts";
 
 export interface ServiceOptions {
@@ -42,9 +42,7 @@ export function planService(
     return [...needReload, ...enable, ...(needReload.length === 0 ? [] : [systemctlStep("reload", unit)])];
   if (isRunning && options.force !== true) checkQuorum(id, health);
   const start = async (): Promise<void> => {
-    runCommand("systemctl", "daemon-reload");
-    runCommand("systemctl", "restart", unit);
-    await awaitStart(target, canBecomeReady(id, health), options.within);
+    await restartNode(target, health, options.within);
     rmSync(marker, { force: true });
   };
   return [
@@ -70,7 +68,7 @@ function withMarker({ text, run }: Step, marker: string): Step {
  * Allows the restart if no member is ready, because there is no quorum to protect. Also allows it if all other
  * members are ready, because a cluster of one or two has no better moment.
  */
-function checkQuorum(self: string, health: ReadonlyMap<string, Health>): void {
+export function checkQuorum(self: string, health: ReadonlyMap<string, Health>): void {
   if (![...health.values()].includes("ready")) return;
   const others = [...health.keys()].filter((id) => id !== self);
   const unready = others.filter((id) => health.get(id) !== "ready");
@@ -89,13 +87,23 @@ function canBecomeReady(self: string, before: ReadonlyMap<string, Health>): bool
   return [...before].every(([id, health]) => id === self || health !== "down");
 }
 
-async function awaitStart({ self }: Target, mustBeReady: boolean, withinMs: number): Promise<void> {
+/** `before` has every member's health before the restart. */
+export async function restartNode(
+  { self }: Target,
+  before: ReadonlyMap<string, Health>,
+  withinMs: number,
+): Promise<void> {
   const unit = nodeUnitOf(self.id);
   const deadlineMs = performance.now() + withinMs;
   const failure = (problem: string): CliError => {
     const detail = `${unit} ${problem}\nRead its log with \`journalctl -u ${unit}\`. Fix this host before you continue with another.`;
     return new CliError({ exitCode: exitCodes.unavailable, code: "not-started", detail });
   };
+  runCommand("systemctl", "daemon-reload");
+  const result = restartUnit(unit, withinMs);
+  if (result !== "started")
+    throw failure(result === "late" ? "is still starting (--within)" : "exited during startup");
+  const mustBeReady = canBecomeReady(self.id, before);
   for (;;) {
     const health = await probe(self);
     if (!isActive(unit)) throw failure("exited during startup");

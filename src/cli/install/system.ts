@@ -1,13 +1,24 @@
 /** The installer's access to the host: system commands, the service user, and durable file writes. */
 import { spawnSync } from "node:child_process";
-import { existsSync, mkdirSync, readFileSync } from "node:fs";
+import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, symlinkSync } from "node:fs";
 import { dirname } from "node:path";
-import { replaceFile } from "../../server/storage/files.ts";
+import { replaceFile, syncDirectory } from "../../server/storage/files.ts";
+import { exitCodes } from "../exit-codes.ts";
 import { serviceUser } from "./layout.ts";
-import type { Step } from "./step.ts";
+import { rejection, type Step } from "./step.ts";
 
 /** `su` without a login shell leaves the sbin directories off the PATH. */
 const environment = { ...process.env, PATH: `${process.env["PATH"] ?? "/usr/bin"}:/usr/sbin:/sbin` };
+
+export function checkHost(): void {
+  if (process.geteuid?.() !== 0)
+    throw rejection("this command needs root", "Run it with sudo.", exitCodes.notAllowed);
+  if (!isSuccessful("systemctl", "show", "--property=Version"))
+    throw rejection(
+      "systemd is not running on this host",
+      "Use `holdfast init`, and run `holdfast server` under your service manager.",
+    );
+}
 
 /** Runs a command. Throws, with the command's own message, unless it exits with 0. */
 export function runCommand(program: string, ...args: readonly string[]): void {
@@ -22,6 +33,17 @@ export function isSuccessful(program: string, ...args: readonly string[]): boole
 
 export function isActive(unit: string): boolean {
   return isSuccessful("systemctl", "is-active", unit);
+}
+
+export function isMountPoint(path: string): boolean {
+  return isSuccessful("mountpoint", "-q", path);
+}
+
+/** Restarts a unit, and waits for its start. After a timeout, the start continues. */
+export function restartUnit(unit: string, timeoutMs: number): "started" | "failed" | "late" {
+  const options = { env: environment, stdio: "ignore", timeout: Math.max(1_000, timeoutMs) } as const;
+  const { status, signal } = spawnSync("systemctl", ["restart", unit], options);
+  return status === 0 ? "started" : signal === null ? "failed" : "late";
 }
 
 export function systemctlStep(...args: readonly string[]): Step {
@@ -54,6 +76,14 @@ export function asServiceUser<Result>(work: () => Result): Result {
     process.seteuid?.(0);
     process.setegid?.(0);
   }
+}
+
+export function replaceLink(path: string, target: string): void {
+  const temporary = `${path}.tmp`;
+  rmSync(temporary, { force: true });
+  symlinkSync(target, temporary);
+  renameSync(temporary, path);
+  syncDirectory(dirname(path));
 }
 
 export function hasContent(path: string, content: Uint8Array): boolean {

@@ -144,7 +144,7 @@ export const metricCatalog = {
   snapshot_bytes: gauge("size of the latest snapshot created by this node"),
   snapshot_index: gauge("index of the last entry in the latest snapshot; 0 if there is none"),
   last_backup_timestamp_seconds: gauge(
-    "when this node last sent a complete backup, in Unix seconds; 0 if it has sent none since it started",
+    "when the CLI last stored a backup from this node, or another client downloaded one, in Unix seconds; 0 if none since the node started",
   ),
   snapshot_fetches_total: counter("snapshots fetched from another member, by result", "result"),
   snapshot_installs_total: counter("snapshots from another member that replaced this node's state"),

@@ -342,7 +342,7 @@ export class Metrics implements Timings {
     if (isLate) this.#count("late_ticks_total");
   }
 
-  /** Records that a complete backup was sent to a client. */
+  /** Records that a client has a complete backup. */
   recordBackup(): void {
     this.#set("last_backup_timestamp_seconds", Date.now() / 1_000);
   }

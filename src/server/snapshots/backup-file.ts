@@ -4,18 +4,22 @@
  */
 import { createHash, randomBytes } from "node:crypto";
 import { createReadStream, rmSync } from "node:fs";
-import { type FileHandle, open, rename, rm } from "node:fs/promises";
+import { open, rename, rm } from "node:fs/promises";
 import { dirname } from "node:path";
 import { NewerVersionError } from "../../core/locks/machine.ts";
 import { type LoadedSnapshot, SnapshotDamage, SnapshotReader } from "../node/snapshot-reader.ts";
 import { syncDirectoryAsync } from "../storage/files.ts";
 
-type Parts = AsyncIterable<Uint8Array> | Iterable<Uint8Array>;
+export type BackupParts = AsyncIterable<Uint8Array> | Iterable<Uint8Array>;
 
 export interface Backup {
   readonly loaded: LoadedSnapshot;
   readonly sha256: string;
   readonly bytes: number;
+}
+
+export interface BufferedBackup extends Backup {
+  readonly content: Uint8Array;
 }
 
 /**
@@ -39,20 +43,24 @@ export class BackupError extends Error {
 export async function readBackup(path: string, expected?: string): Promise<Backup> {
   const parts = createReadStream(path, { highWaterMark: 256 * 1024 });
   const backup = await read(parts).catch((error: Error) => {
-    if (error instanceof NewerVersionError) throw newerReleaseError(path, error);
-    throw error instanceof SnapshotDamage
-      ? new BackupError("damaged", `${path} is not a complete, valid backup: ${error.message}`, error)
-      : new BackupError("file", `${path} cannot be read: ${error.message}`, error);
+    throw asReadError(path, error);
   });
   if (expected === undefined || backup.sha256 === expected) return backup;
   throw new BackupError("damaged", `${path} is not the backup that this data directory was initialized with`);
 }
 
+/** Like `readBackup`, for a source that can be read only once, such as a pipe. `name` appears in errors. */
+export function loadBackup(parts: BackupParts, name: string): Promise<BufferedBackup> {
+  return readIntoMemory(parts).catch((error: Error) => {
+    throw asReadError(name, error);
+  });
+}
+
 /**
- * Writes a backup to `path` and resolves once it is durable. Rejects with BackupError or with the error from
+ * Writes a backup to `path` and resolves once it is durable and was read back. Rejects with BackupError or with the error from
  * `parts`, and leaves no file behind in that case.
  */
-export async function receiveBackup(parts: Parts, path: string): Promise<Backup> {
+export async function receiveBackup(parts: BackupParts, path: string): Promise<Backup> {
   // Use a unique temporary file, so that concurrent writers to the same path do not share one.
   const temporary = `${path}.${randomBytes(6).toString("hex")}.part`;
   const cancelCleanup = removeOnExit(() => rmSync(temporary, { force: true }));
@@ -60,14 +68,15 @@ export async function receiveBackup(parts: Parts, path: string): Promise<Backup>
     cancelCleanup();
     throw new BackupError("file", `cannot write ${temporary}: ${error.message}`, error);
   });
+  const cannotWrite = (error: Error): never => {
+    throw new BackupError("file", `cannot write ${path}: ${error.message}`, error);
+  };
   try {
-    const backup = await read(parts, file);
-    await file.sync();
-    await file.close();
-    await rename(temporary, path).catch((error: Error) => {
-      throw new BackupError("file", `cannot write ${path}: ${error.message}`, error);
-    });
-    await syncDirectoryAsync(dirname(path));
+    const backup = await read(parts, (part) => file.writeFile(part).catch(cannotWrite));
+    // A network file system may report a full disk only now.
+    await file.sync().catch(cannotWrite);
+    await file.close().catch(cannotWrite);
+    await publish(temporary, path, backup.sha256).catch(cannotWrite);
     return backup;
   } catch (error) {
     throw asDownloadError(error);
@@ -78,15 +87,29 @@ export async function receiveBackup(parts: Parts, path: string): Promise<Backup>
   }
 }
 
+async function publish(temporary: string, path: string, sha256: string): Promise<void> {
+  const hash = createHash("sha256");
+  for await (const part of createReadStream(temporary)) hash.update(part);
+  if (hash.digest("hex") !== sha256) throw new Error("the stored copy differs from what was written");
+  await rename(temporary, path);
+  await syncDirectoryAsync(dirname(path)).catch((error: NodeJS.ErrnoException) => {
+    // SMB and many FUSE file systems cannot sync a directory.
+    if (!["EINVAL", "ENOTSUP", "ENOSYS"].includes(error.code ?? "")) throw error;
+  });
+}
+
 /** Like `receiveBackup`, but keeps the backup in memory. */
-export async function bufferBackup(parts: Parts): Promise<Backup & { readonly content: Uint8Array }> {
-  const received: Uint8Array[] = [];
-  for await (const part of parts) received.push(part);
-  try {
-    return { ...(await read(received)), content: Buffer.concat(received) };
-  } catch (error) {
+export function bufferBackup(parts: BackupParts): Promise<BufferedBackup> {
+  return readIntoMemory(parts).catch((error: unknown) => {
     throw asDownloadError(error);
-  }
+  });
+}
+
+function asReadError(name: string, error: Error): BackupError {
+  if (error instanceof NewerVersionError) return newerReleaseError(name, error);
+  return error instanceof SnapshotDamage
+    ? new BackupError("damaged", `${name} is not a complete, valid backup: ${error.message}`, error)
+    : new BackupError("file", `${name} cannot be read: ${error.message}`, error);
 }
 
 function asDownloadError(error: unknown): unknown {
@@ -103,7 +126,13 @@ function newerReleaseError(subject: string, error: NewerVersionError): BackupErr
   return new BackupError("newer", `${subject} requires a newer version of Holdfast: ${error.message}`, error);
 }
 
-async function read(parts: Parts, copy?: FileHandle): Promise<Backup> {
+async function readIntoMemory(parts: BackupParts): Promise<BufferedBackup> {
+  const received: Uint8Array[] = [];
+  const backup = await read(parts, (part) => received.push(part));
+  return { ...backup, content: Buffer.concat(received) };
+}
+
+async function read(parts: BackupParts, copy?: (part: Uint8Array) => unknown): Promise<Backup> {
   const reader = new SnapshotReader();
   const hash = createHash("sha256");
   let bytes = 0;
@@ -111,9 +140,7 @@ async function read(parts: Parts, copy?: FileHandle): Promise<Backup> {
     reader.add(part);
     hash.update(part);
     bytes += part.length;
-    await copy?.writeFile(part).catch((error: Error) => {
-      throw new BackupError("file", `cannot write the backup: ${error.message}`, error);
-    });
+    await copy?.(part);
   }
   return { loaded: reader.end(), sha256: hash.digest("hex"), bytes };
 }

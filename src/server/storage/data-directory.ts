@@ -32,7 +32,7 @@ import {
   LossError,
   rereadOnDamage,
 } from "./failure.ts";
-import { copyDurably, ensureDirectory, replaceFile, restrict, syncDirectory } from "./files.ts";
+import { ensureDirectory, replaceFile, restrict, syncDirectory, writeVerified } from "./files.ts";
 import { identityFileName, readIdentity, writeIdentity } from "./identity.ts";
 import { checkLevelLogs, type TornFiles } from "./level-log.ts";
 import { createLevelStorage } from "./level-storage.ts";
@@ -107,15 +107,18 @@ const backupFileName = "backup";
 export const rejectionFileName = "REFUSED";
 
 /**
- * Directory entries that `init` ignores in its emptiness check. These are `lost+found` on a fresh ext4
- * volume, and the temporary file left by a killed `init`.
+ * Returns the entries that make a directory count as not empty. Ignores `lost+found` on a fresh ext4 volume, the
+ * temporary file left by a killed `init`, and old data that `install --restore` has set aside on a data disk.
  */
-const ignoredNames: ReadonlySet<string> = new Set(["lost+found", `${identityFileName}.tmp`]);
+export function dataNamesIn(path: string): readonly string[] {
+  const ignored = ["lost+found", `${identityFileName}.tmp`];
+  return readdirSync(path).filter((name) => !ignored.includes(name) && !/^before-restore-\d+$/.test(name));
+}
 
 /**
  * Durably creates the directory and its parents, generates a new incarnation, and returns the identity. With
- * `joins`, the node waits to be added to a cluster instead of bootstrapping one. With `backup`, that file is
- * copied and becomes the new cluster's initial state. For `isUnattended`, see `Identity`. Throws
+ * `joins`, the node waits to be added to a cluster instead of bootstrapping one. With `backup`, that content is
+ * stored and becomes the new cluster's initial state. For `isUnattended`, see `Identity`. Throws
  * DataDirectoryError with code `not-empty` or `unusable`.
  */
 export function initDataDirectory(options: {
@@ -124,7 +127,7 @@ export function initDataDirectory(options: {
   readonly name: string;
   readonly joins?: boolean;
   readonly isUnattended?: boolean;
-  readonly backup?: { readonly path: string; readonly sha256: string };
+  readonly backup?: { readonly content: Uint8Array; readonly sha256: string };
 }): Identity {
   const { clusterName, name, joins = false, isUnattended = false, backup } = options;
   assert(!joins || backup === undefined, "a joining node is not restored from a backup");
@@ -147,13 +150,13 @@ export function initDataDirectory(options: {
   };
   try {
     ensureDirectory(path);
-    const found = readdirSync(path).filter((name) => !ignoredNames.has(name));
+    const found = dataNamesIn(path);
     if (found.length > 0) {
       const what = `${path} is not empty: it contains ${found.slice(0, 3).join(", ")}${found.length > 3 ? ", …" : ""}`;
       throw new DataDirectoryError({ code: "not-empty", path, what });
     }
     restrict(path, 0o700);
-    if (backup !== undefined) copyDurably(backup.path, join(path, backupFileName));
+    if (backup !== undefined) writeVerified(join(path, backupFileName), backup.content);
     writeIdentity(path, identity);
   } catch (error) {
     if (error instanceof DataDirectoryError) throw error;

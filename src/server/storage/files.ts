@@ -5,13 +5,12 @@
 import {
   chmodSync,
   closeSync,
-  constants,
-  copyFileSync,
-  fchmodSync,
   fsyncSync,
   mkdirSync,
   openSync,
+  readFileSync,
   renameSync,
+  rmSync,
   statSync,
   writeSync,
 } from "node:fs";
@@ -87,18 +86,16 @@ export async function replaceFileAsync(path: string, bytes: Uint8Array): Promise
 }
 
 /**
- * Copies a file and makes the copy readable only by its owner. The contents are durable on return, but the
- * caller must sync the directory. Throws on an I/O error.
+ * Writes a file that only its owner can read, and reads it back. The contents are durable on return, but the
+ * caller must sync the directory. Throws on an I/O error, and then leaves no file.
  */
-export function copyDurably(from: string, to: string): void {
-  copyFileSync(from, to, constants.COPYFILE_EXCL);
-  // Open read-only, because the copy inherits the original's mode, which may forbid writing.
-  const file = openSync(to, isWindows ? "r+" : "r");
+export function writeVerified(path: string, bytes: Uint8Array): void {
   try {
-    fchmodSync(file, 0o600);
-    fsyncSync(file);
-  } finally {
-    closeSync(file);
+    writeWhole(path, bytes, 0o600);
+    if (!readFileSync(path).equals(bytes)) throw new Error(`${path} differs from what was written`);
+  } catch (error) {
+    rmSync(path, { force: true });
+    throw error;
   }
 }
 

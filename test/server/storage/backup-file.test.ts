@@ -1,8 +1,9 @@
 /** Tests writing backup files. Concurrent downloads to one path must not corrupt each other. */
 import { readdirSync, readFileSync } from "node:fs";
+import { type FileHandle, open } from "node:fs/promises";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { afterEach, beforeEach, expect, test } from "vitest";
+import { afterEach, beforeEach, expect, onTestFinished, test, vi } from "vitest";
 import { readBackup, receiveBackup } from "../../../src/server/snapshots/backup-file.ts";
 import { type TemporaryDirectory, temporaryDirectory } from "../../support/temporary-directory.ts";
 
@@ -46,4 +47,25 @@ test("a backup that is truncated or targets a directory leaves no file behind", 
   });
 
   expect(readdirSync(temporary.path)).toEqual([]);
+});
+
+test.each([
+  ["cannot sync directories", "directory", "EINVAL", ["a"]],
+  ["reports a full disk late", "file", "ENOSPC", []],
+  ["silently loses data", "file", undefined, []],
+])("a backup to storage that %s succeeds only if it is intact", async (_, kind, code, names) => {
+  const handle = await open(temporary.path);
+  await handle.close();
+  const sync = vi.spyOn(Object.getPrototypeOf(handle) as FileHandle, "sync");
+  onTestFinished(() => sync.mockRestore());
+  sync.mockImplementation(async function (this: FileHandle) {
+    if ((await this.stat()).isFile() !== (kind === "file")) return;
+    if (code !== undefined) throw Object.assign(new Error(code), { code });
+    await this.truncate(100);
+  });
+
+  const result = await receiveBackup([recorded], join(temporary.path, "a")).catch((error) => error);
+
+  expect(result).toMatchObject(names.length === 0 ? { kind: "file" } : { bytes: recorded.length });
+  expect(readdirSync(temporary.path)).toEqual(names);
 });

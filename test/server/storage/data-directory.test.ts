@@ -263,11 +263,7 @@ describe("a joining data directory", () => {
 describe("a data directory initialized from a backup", () => {
   const last = { index: 70, term: 4, time: 9_000, chain: 77 };
   const sha256 = "ab".repeat(32);
-  const backup = (): { readonly path: string; readonly sha256: string } => {
-    const file = join(temporary.path, "monday.backup");
-    writeFileSync(file, "the bytes of a backup");
-    return { path: file, sha256 };
-  };
+  const backup = () => ({ content: Buffer.from("the bytes of a backup"), sha256 });
 
   test("keeps a copy of the backup until it is bound, then starts its log after the backup", async () => {
     const created = initDataDirectory({ path, ...expected, backup: backup() });
@@ -301,11 +297,6 @@ describe("a data directory initialized from a backup", () => {
     await expect(fresh.bind(bootstrapParamsOf(fresh.identity), last)).rejects.toThrow(
       "exactly when there is a backup",
     );
-  });
-
-  test("cannot be created if the backup file is missing", () => {
-    const nowhere = { path: join(temporary.path, "nowhere"), sha256 };
-    expect(() => initDataDirectory({ path, ...expected, backup: nowhere })).toThrow("cannot create");
   });
 });
 

@@ -4,10 +4,10 @@ import { syncBuiltinESMExports } from "node:module";
 import { join, relative } from "node:path";
 import { afterEach, beforeEach, expect, it, vi } from "vitest";
 import {
-  copyDurably,
   ensureDirectory,
   replaceFile,
   replaceFileAsync,
+  writeVerified,
 } from "../../../src/server/storage/files.ts";
 import { snapshotFilesIn } from "../../../src/server/storage/snapshot-files.ts";
 import { type TemporaryDirectory, temporaryDirectory } from "../../support/temporary-directory.ts";
@@ -73,13 +73,18 @@ it("a replaced file is synced before its rename, and its directory afterwards", 
   expect(calls).toEqual(["rename /a.tmp", "sync /", "close /"]);
 });
 
-it("a copy is synced and private", () => {
-  fs.writeFileSync(at("a"), "x", { mode: 0o444 });
+it("a verified file is synced and private", () => {
+  writeVerified(at("b"), Uint8Array.of(1));
 
-  copyDurably(at("a"), at("b"));
-
-  expect(calls.slice(-2)).toEqual(["sync /b", "close /b"]);
+  expect(calls.slice(0, 2)).toEqual(["sync /b", "close /b"]);
   expect(fs.statSync(at("b")).mode & 0o777).toBe(0o600);
+});
+
+it("a verified file is removed if it reads back differently", () => {
+  vi.mocked(fs.fsyncSync).mockImplementationOnce((file) => fs.ftruncateSync(file));
+
+  expect(() => writeVerified(at("b"), Uint8Array.of(1))).toThrow("differs");
+  expect(fs.readdirSync(temporary.path)).toEqual([]);
 });
 
 it("the parent of each new directory is synced, and so is that of an existing one", () => {

@@ -4,6 +4,7 @@
  * follows a confirmed read. With `consistency=stale`, a follower serves its own state instead of redirecting.
  */
 import { Readable } from "node:stream";
+import { confirmsHeader } from "../../../../api/frames.ts";
 import type { HoldfastNode, SnapshotReply } from "../../../node/contract.ts";
 import type { Exchange } from "../exchange.ts";
 import type { HandlerRequest } from "../handler-request.ts";
@@ -25,6 +26,11 @@ export function getBackup(exchange: Exchange): void {
   const isReadyFollower = (): boolean =>
     node.notLeading() !== undefined && unreadyReasons(context.options, context.isClosing).length === 0;
   exchange.read(() => withSnapshot(exchange, (snapshot) => sendBackup(exchange, snapshot)), isReadyFollower);
+}
+
+export function confirmBackup(exchange: Exchange): void {
+  exchange.context.options.metrics?.recordBackup?.();
+  exchange.respond(200, { node: exchange.node.status().name });
 }
 
 /** How long a follower waits to apply the leader's revision, and how often it checks. */
@@ -58,7 +64,8 @@ function sendBackup(exchange: Exchange, { index, bytes }: CreatedSnapshot): void
   exchange.setHeader("holdfast-revision", String(index));
   exchange.setHeader("content-disposition", `attachment; filename="holdfast-${index}.backup"`);
   const body = Readable.from(readChunks(exchange.node, index, bytes), { objectMode: false });
-  body.once("end", () => exchange.context.options.metrics?.recordBackup?.());
+  if (exchange.request.headers[confirmsHeader] === undefined)
+    body.once("end", () => exchange.context.options.metrics?.recordBackup?.());
   exchange.stream("application/octet-stream", bytes, body);
 }
 

@@ -5,7 +5,7 @@
 
 import type { Exchange } from "../exchange.ts";
 import type { Dispatch, HandlerRequest, NodeRoute } from "../handler-request.ts";
-import { getBackup, makeSnapshot } from "./backup.ts";
+import { confirmBackup, getBackup, makeSnapshot } from "./backup.ts";
 import { batch } from "./batch.ts";
 import { getChanges } from "./changes.ts";
 import { acquireLock, acquireSemaphore, claim, getClaim, releaseClaim, shrinkClaim } from "./claims.ts";
@@ -79,6 +79,7 @@ export const handlers: Readonly<
   "delete-member": deleteMember,
   "make-snapshot": makeSnapshot,
   "get-backup": getBackup,
+  "confirm-backup": confirmBackup,
   "transfer-leadership": transferLeadership,
   "list-tokens": listTokens,
   "set-token": setToken,
