@@ -130,9 +130,12 @@ export function headlinesOf(result: BenchResult): string | undefined {
 export function memoryHeadlineOf({ sustained = [] }: BenchResult): string {
   const [ours, ...others] = sustained
     .filter(({ system }) => !isUnreplicated(system))
-    .map(({ system, memory }) => ({ system, mib: figure((memory.at(-1)?.medianBytes ?? 0) / 2 ** 20) }));
+    .map(({ system, memory }) => ({
+      system,
+      mib: figure(Math.max(...memory.map(({ peakBytes }) => peakBytes)) / 2 ** 20),
+    }));
   const theirs = others.map(({ system, mib }) => `${system}: ${mib}`).join(", ");
-  return `- **Memory:** ${ours?.mib} MiB for all three nodes after ${sustained[0]?.memory.length} minutes with 64 clients (${theirs}).`;
+  return `- **Memory:** a peak of ${ours?.mib} MiB for all three nodes in ${sustained[0]?.memory.length} minutes with 64 clients (${theirs}).`;
 }
 
 /**
