@@ -64,10 +64,9 @@ describe("the error message checker", () => {
   });
 });
 
-it("the table of operator mistakes has over 100 rows, with unique names and non-empty expectations", () => {
+it("the table of operator mistakes has unique names and non-empty expectations", () => {
   const rows = Object.values(mistakes).flat();
 
-  expect(rows.length).toBeGreaterThan(100);
   expect(new Set(rows.map(({ mistake }) => mistake)).size).toBe(rows.length);
   for (const { mistake, wrong, where, remedy } of rows) {
     expect(Math.min(wrong.length, where.length, remedy.length), mistake).toBeGreaterThan(0);

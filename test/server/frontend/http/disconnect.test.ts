@@ -19,6 +19,8 @@ let server: ServerFixture;
 let names = 0;
 /** Number of long-polling requests seen, by claim ID. */
 const held = new Map<string, number>();
+/** The claims whose long poll the server has ended. */
+const unwatched = new Set<string>();
 
 beforeAll(async () => {
   server = await startServer({
@@ -26,7 +28,11 @@ beforeAll(async () => {
       delegate(node, {
         watchClaim(claimId, listener) {
           held.set(claimId, (held.get(claimId) ?? 0) + 1);
-          return node.watchClaim(claimId, listener);
+          const stop = node.watchClaim(claimId, listener);
+          return () => {
+            unwatched.add(claimId);
+            stop();
+          };
         },
       }),
   });
@@ -90,9 +96,10 @@ describe("a client that disconnects while its claim waits", () => {
     await until(() => claimOf(second)?.state === "waiting");
 
     connection.socket.destroy();
+    await until(() => unwatched.has(second));
     await release();
 
-    await until(() => claimOf(second)?.state === "held");
+    expect(claimOf(second)?.state).toBe("held");
   });
 
   it("also has a pipelined claim cancelled", async () => {
