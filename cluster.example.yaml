@@ -6,7 +6,7 @@
 #   holdfast server --config cluster.example.yaml --id n1 --data data/n1      (every start)
 #
 # `holdfast config check FILE` validates a file and reports each error with its location.
-# Every key except `members` can also be set by an environment variable, such as HOLDFAST_TIMING_TICK_MS=20.
+# Every key except `members` and `security.issuers` can also be set by an environment variable, such as HOLDFAST_TIMING_TICK_MS=20.
 
 clusterName: example
 
@@ -64,7 +64,7 @@ node:
 # listen: { http: 127.0.0.1:7400, peer: 127.0.0.1:7410 }
 
 # `holdfast cert --config FILE` creates certificates and an admin token. Then set `security: { tls: tls }`
-# to enable TLS on both ports and require a token from clients (docs/operations/security.md).
+# to enable TLS on both ports and require an access token from clients (docs/operations/security.md).
 # Without TLS, addresses that other hosts can reach are rejected unless you set `open: true`.
 # `hosts` lists additional host names at which clients reach this node, such as a proxy's:
 # "locks.example, locks.internal". Requests for any other host name are rejected, to prevent DNS rebinding.
