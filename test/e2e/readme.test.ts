@@ -68,9 +68,9 @@ async function responsesOf(script: string): Promise<readonly Record<string, unkn
   return lines.map((line) => JSON.parse(line) as Record<string, unknown>);
 }
 
-it("the README's curl commands acquire, show, renew and release a lock on every node", async () => {
+it("the README's curl commands acquire and release a lock on every node", async () => {
   const lines = readmeLines();
-  expect(lines.length).toBe(9);
+  expect(lines.length).toBe(5);
   // Simulates several users pasting the commands twice, concurrently.
   const script = [...lines, ...lines].join("\necho\n");
 
@@ -79,19 +79,9 @@ it("the README's curl commands acquire, show, renew and release a lock on every 
   );
 
   expect(users).toHaveLength(3);
-  for (const responses of users) {
-    expect(responses).toHaveLength(10);
-    for (const round of [responses.slice(0, 5), responses.slice(5)]) {
-      const claimId = round[1]?.["claimId"];
-      expect(round).toMatchObject([
-        { state: "live", ttlMs: 60_000 },
-        { state: "held", claimId: expect.stringMatching(/^[0-9a-f]{32}$/) },
-        { lock: "demo", state: "held", holders: [{ claimId }] },
-        { ttlMs: 60_000, ended: [] },
-        { state: "ended", reason: "released", claimId },
-      ]);
-    }
-  }
+  const round = [{ state: "held", fence: expect.any(Number) }, { state: "ended" }];
+  for (const responses of users) expect(responses).toMatchObject([...round, ...round]);
+  expect((await request("GET", "/v1/locks/demo")).body).toMatchObject({ state: "free" });
 });
 
 it("the curl commands in docs/reference/http-api.md succeed when run in order", async () => {
@@ -111,7 +101,7 @@ it("the curl commands in docs/reference/http-api.md succeed when run in order", 
 it.each([
   {
     page: "README.md",
-    commands: 5,
+    commands: 6,
     prints: ["backup", ...["fencing token: N", "query", "leading"].flatMap((line) => [line, line])],
   },
   {
