@@ -20,8 +20,11 @@ const responseBytesMin = 1 << 22;
 
 /** What both processes take under load with an empty state. */
 const baseBytes = 320 << 20;
-/** Each process has a copy of the state, and up to half as much garbage (`heap.ts`). */
-const bytesPerStateByte = 3;
+/**
+ * Each process has a copy of the state, and up to half as much garbage (`heap.ts`). The snapshot process keeps
+ * about one more copy resident, because it outgrows its tables while it loads.
+ */
+const bytesPerStateByte = 4;
 
 /** `configuredBytes` is `node.memoryBytes`. With 0, the budget is the cgroup's limit or the host's memory. */
 export function memoryBudgetsOf(
@@ -31,7 +34,7 @@ export function memoryBudgetsOf(
   const totalBytes = configuredBytes || Math.min(process.constrainedMemory() || Infinity, totalmem());
   // About the heap limit that Node.js would derive from this much memory.
   const heapBytes = Math.min(heapLimitBytes, 0.6 * totalBytes);
-  const spareBytes = Math.max(totalBytes - baseBytes, totalBytes / 4);
+  const spareBytes = Math.max(totalBytes - baseBytes, totalBytes / 3);
   // The listener's defaults assume a 4 GB heap.
   const share = Math.min(1, heapBytes / 2 ** 32);
   const { keptBytes, requests, queuedBytes, responseBytes } = defaultLimits;
