@@ -98,7 +98,7 @@ describe("the OpenAPI document", () => {
   });
 
   it("contains only valid JSON Schema 2020-12 schemas", () => {
-    const ajv = new Ajv2020({ strict: true, strictTypes: false });
+    const ajv = new Ajv2020({ strict: true, strictTypes: false, formats: { int64: true } });
     ajv.addVocabulary(["components"]);
     ajv.addSchema({ $id: "api", components: document.components });
 

@@ -51,8 +51,8 @@ describe("route matching", () => {
     ["/v1/claims/c_1", ["shrink", "note", "reserve-note", "start-job", "report", "revoke", "sign"]],
     ["/v1/claims/c_1:convert", ["shrink", "note", "reserve-note", "start-job", "report", "revoke", "sign"]],
     ["/v1/sequencers", ["check"]],
-    ["/v1/cluster", ["transfer-leadership", "snapshot"]],
-    ["/v1/cluster:restart", ["transfer-leadership", "snapshot"]],
+    ["/v1/cluster", ["transfer-leadership", "snapshot", "confirm-backup"]],
+    ["/v1/cluster:restart", ["transfer-leadership", "snapshot", "confirm-backup"]],
   ])("rejects POST %s as an unknown verb and lists the valid verbs", (path, verbs) => {
     expect(matchRoute("POST", path)).toEqual({ kind: "unknown-verb", verbs });
   });

@@ -31,19 +31,6 @@ function helpOf(command: Command): string {
 test("the CLI has exactly the expected commands", () => {
   expect(tree.map(([args]) => args)).toEqual([
     "holdfast",
-    "holdfast dev",
-    "holdfast install",
-    "holdfast init",
-    "holdfast server",
-    "holdfast cert",
-    "holdfast doctor",
-    "holdfast recover",
-    "holdfast log",
-    "holdfast log dump",
-    "holdfast config",
-    "holdfast config check",
-    "holdfast config show",
-    "holdfast config schema",
     "holdfast run",
     "holdfast elect",
     "holdfast acquire",
@@ -72,6 +59,20 @@ test("the CLI has exactly the expected commands", () => {
     "holdfast session show",
     "holdfast session close",
     "holdfast session kill",
+    "holdfast dev",
+    "holdfast install",
+    "holdfast uninstall",
+    "holdfast init",
+    "holdfast server",
+    "holdfast cert",
+    "holdfast doctor",
+    "holdfast recover",
+    "holdfast log",
+    "holdfast log dump",
+    "holdfast config",
+    "holdfast config check",
+    "holdfast config show",
+    "holdfast config schema",
     "holdfast top",
     "holdfast cluster",
     "holdfast cluster status",
@@ -114,7 +115,7 @@ describe("command help", () => {
 
   test("lists --endpoint and --timeout with their defaults for every command that contacts a cluster", () => {
     const local =
-      /^holdfast (dev|install|init|server|cert|doctor|recover|log dump|completion|config .*|cluster restore)$/;
+      /^holdfast (dev|(un)?install|init|server|cert|doctor|recover|log dump|completion|config .*|cluster restore)$/;
     const remoteCommands = tree.filter(
       ([args, command]) => command.commands.length === 0 && !local.test(args),
     );
@@ -157,12 +158,12 @@ test("the top-level help groups commands by topic", () => {
 
   expect(help.match(/^[A-Z][\w ]*:$/gm)).toEqual([
     "Options:",
-    "Nodes:",
     "Locks:",
     "Jobs:",
     "Notes:",
     "Semaphores:",
     "Sessions:",
+    "Nodes:",
     "Cluster:",
     "Access control:",
     "Coding agents:",

@@ -22,7 +22,7 @@ function sectionsOf(unit: string): Readonly<Record<string, Readonly<Record<strin
     const [, key, value = ""] = /^(\w+)=(.*)$/.exec(line) ?? [];
     if (name !== undefined) current = name;
     else if (key !== undefined) {
-      expect(sections[current]?.[key], `duplicate key ${key}`).toBeUndefined();
+      if (key !== "Environment") expect(sections[current]?.[key], `duplicate key ${key}`).toBeUndefined();
       sections[current] = { ...sections[current], [key]: value };
     } else expect(line).toMatch(/^(#.*)?$/);
   }

@@ -1,6 +1,6 @@
 /** The reference page for HTTP endpoints and their fields. */
 import { routeIds, routeOf } from "../../../../src/api/routes.ts";
-import type { Schema } from "../../../../src/api/schema.ts";
+import { isNumberPattern, type Schema } from "../../../../src/api/schema.ts";
 import {
   changesQuery,
   claimBody,
@@ -20,7 +20,7 @@ const fieldTable = ({ properties = {} }: Schema): string =>
     ["Field", "Type", "Description"],
     Object.entries(properties).map(([name, schema]) => [
       code(name),
-      typeOf(schema),
+      isNumberPattern(schema.pattern) ? "integer" : typeOf(schema),
       schema.description ?? "",
     ]),
   );

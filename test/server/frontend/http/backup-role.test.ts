@@ -42,7 +42,7 @@ it("the backup role adds audited backups to the monitor role's permissions", asy
   const forMonitor = await routesAllowedFor("monitor");
   const forBackup = await routesAllowedFor("backup");
 
-  expect(forBackup).toEqual(routeIds.filter((id) => id === "get-backup" || forMonitor.includes(id)));
+  expect(forBackup).toEqual(routeIds.filter((id) => id.endsWith("-backup") || forMonitor.includes(id)));
   expect(audited.filter(({ status }) => status === 200)).toContainEqual(
     expect.objectContaining({ did: "get-backup", caller: expect.objectContaining({ name: "backup" }) }),
   );
