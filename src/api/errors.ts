@@ -39,15 +39,15 @@ export const errorCatalog = {
     title: "Authentication required",
     retryable: false,
     cause:
-      "The token is `missing`, `malformed` (truncated) or `unknown`, or a JWT failed a check (`jwt-…`); see `reason`.",
-    remedy: "Send a valid token in `Holdfast-Token`.",
+      "The access token is `missing`, `malformed` (truncated) or `unknown`, or a JWT failed a check (`jwt-…`); see `reason`.",
+    remedy: "Send a valid access token in `Holdfast-Token`.",
   },
   forbidden: {
     status: 403,
     title: "Permission denied",
     retryable: false,
-    cause: "The token lacks the role given in `needs`.",
-    remedy: "Check the token's permissions with `GET /v1/whoami`.",
+    cause: "The access token lacks the role given in `needs`.",
+    remedy: "Check the access token's permissions with `GET /v1/whoami`.",
   },
   "not-holder": {
     status: 403,

@@ -412,7 +412,7 @@ export const routes = {
     admission: "ordinary",
     path: "/v1/connect",
     query: noQuery,
-    summary: "Open a WebSocket that multiplexes requests, one per frame",
+    summary: "Open a WebSocket that multiplexes requests",
   },
   "get-cluster": {
     method: "GET",
@@ -503,7 +503,7 @@ export const routes = {
     admission: "ordinary",
     path: "/v1/tokens",
     query: noQuery,
-    summary: "List tokens and their permissions, ordered by name",
+    summary: "List access tokens and their permissions, ordered by name",
   },
   "set-token": {
     method: "PUT",
@@ -512,7 +512,7 @@ export const routes = {
     path: "/v1/tokens/{name}",
     query: noQuery,
     body: setTokenBody,
-    summary: "Create a token, or change its permissions or secret",
+    summary: "Create an access token, or change its permissions or secret",
   },
   "delete-token": {
     method: "DELETE",
@@ -521,7 +521,7 @@ export const routes = {
     path: "/v1/tokens/{name}",
     query: noQuery,
     body: noBody,
-    summary: "Delete a token; its sessions end when their leases expire",
+    summary: "Delete an access token; its sessions end when their leases expire",
   },
   "end-token-sessions": {
     method: "POST",
@@ -531,7 +531,7 @@ export const routes = {
     verb: "end-sessions",
     query: noQuery,
     body: killSessionBody,
-    summary: "Kill all sessions of a token, even if the token was deleted",
+    summary: "Kill all sessions of an access token, even if the token was deleted",
   },
   livez: {
     method: "GET",

@@ -41,7 +41,7 @@ function duration(
 }
 
 function limitOf(setting: string) {
-  const description = `Maximum number of live ${setting} for this token. The default for a new token is 0, which means 90% of the \`${setting}\` setting.`;
+  const description = `Maximum number of live ${setting} for this access token. The default for a new token is 0, which means 90% of the \`${setting}\` setting.`;
   return { type: "integer", minimum: 0, maximum: Number.MAX_SAFE_INTEGER, description } as const;
 }
 
@@ -188,7 +188,7 @@ const noteFilters = {
     minLength: 1,
     maxLength: tokenNameLengthMax,
     description:
-      "Matches notes last written by the token with this name, even if the token has been deleted.",
+      "Matches notes last written by the access token with this name, even if the token has been deleted.",
   },
 } as const;
 
@@ -206,7 +206,7 @@ export const revokeBody = object(
       type: "string",
       minLength: 1,
       maxLength: labelMax,
-      description: "Shown to the holder, along with the name of your token.",
+      description: "Shown to the holder, along with the name of your access token.",
     },
     holderIsGone: {
       type: "boolean",
@@ -262,9 +262,9 @@ export const setTokenBody = object({
       },
       ["role", "names"],
     ),
-    description: "Required for a new token. If omitted, an existing token keeps its grants.",
+    description: "Required for a new access token. If omitted, an existing token keeps its grants.",
   },
-  newSecret: { type: "boolean", description: "Generates a new secret for an existing token." },
+  newSecret: { type: "boolean", description: "Generates a new secret for an existing access token." },
   oldSecretMs: {
     type: "integer",
     minimum: 0,
@@ -276,7 +276,7 @@ export const setTokenBody = object({
     type: "string",
     pattern: "^(never|\\d{4}-\\d\\d-\\d\\dT\\d\\d:\\d\\d.*(Z|[+-]\\d\\d:\\d\\d))$",
     description:
-      "A timestamp with a time zone, such as 2027-01-31T00:00:00Z, or `never`. An expired token cannot make new claims.",
+      "A timestamp with a time zone, such as 2027-01-31T00:00:00Z, or `never`. An expired access token cannot make new claims.",
   },
   sessionsMax: limitOf("sessions"),
   claimsMax: limitOf("claims"),

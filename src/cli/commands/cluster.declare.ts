@@ -26,20 +26,23 @@ const joining: Options = {
 export const accessCommands: CommandTable = {
   whoami: {
     summary: "show the permissions of your access token",
-    details: "Without a token, shows the permissions of anonymous clients. Exits with 77 if they have none.",
-    examples: { "holdfast whoami --token-file tls/admin.token": "identify the token stored in a file" },
+    details:
+      "Without an access token, shows the permissions of anonymous clients. Exits with 77 if they have none.",
+    examples: {
+      "holdfast whoami --token-file tls/admin.token": "identify the access token stored in a file",
+    },
     load: async () => (await import("./cluster.ts")).whoami,
   },
   token: {
     summary: "manage access tokens and their roles",
     examples: {
       "holdfast token set billing acquire:billing/ --to billing.token":
-        "create a token for an application that locks names under billing/",
-      "holdfast token ls": "list all tokens and their permissions",
+        "create an access token for an application that locks names under billing/",
+      "holdfast token ls": "list all access tokens and their permissions",
     },
   },
   "token set <name> [grant...]": {
-    summary: "create a token and print its secret, or update its permissions",
+    summary: "create an access token and print its secret, or update its permissions",
     details: [
       "A grant is a role and the names it applies to: acquire:billing/ for every name under that prefix, acquire:billing/close",
       "for one name, read:* for all. Each role includes the preceding ones: monitor, read, acquire, operate, admin. The role backup",
@@ -52,7 +55,7 @@ export const accessCommands: CommandTable = {
     options: {
       "--to <file>": "write a new secret to this file, with mode 0600 (default: stdout)",
       "--expires <duration>":
-        "token lifetime, such as 30d, or 0 for no expiry; an expired token can release but not acquire",
+        "token lifetime, such as 30d, or 0 for no expiry; an expired access token can release but not acquire",
       "--new-secret": "rotate the secret; the old one stays valid for 10 minutes",
       "--no-secret": "accept only JWTs (security.issuers): print no secret, and invalidate any existing one",
       "--now": "invalidate the old secret immediately, for example after a leak",
@@ -69,23 +72,23 @@ export const accessCommands: CommandTable = {
       "holdfast token set ci acquire:ci/ read:*": "allow locking under ci/ and read access to all names",
       "holdfast token set nightly backup": "allow backups without the admin role",
       "holdfast token set ci --new-secret --now": "replace a leaked secret",
-      "holdfast token set ci --sessions-max 50": "limit the token to 50 sessions",
+      "holdfast token set ci --sessions-max 50": "limit the access token to 50 sessions",
     },
     load: async () => (await import("./tokens.ts")).setToken,
   },
   "token ls": {
-    summary: "list tokens with their permissions and quota usage",
+    summary: "list access tokens with their permissions and quota usage",
     examples: { "holdfast token ls -o json": "list them as JSON" },
     load: async () => (await import("./tokens.ts")).listTokens,
   },
   "token delete <name>": {
-    summary: "delete a token so that it can no longer authenticate",
+    summary: "delete an access token so that it can no longer authenticate",
     details: [
-      "Locks acquired with the token stay held until their leases expire. To end the token's sessions immediately, run",
+      "Locks acquired with the access token stay held until their leases expire. To end the token's sessions immediately, run",
       "`holdfast session kill --of-token NAME --reason TEXT`.",
     ],
     operands: { name: "token name" },
-    examples: { "holdfast token delete ci": "delete the token ci" },
+    examples: { "holdfast token delete ci": "delete the access token ci" },
     load: async () => (await import("./tokens.ts")).deleteToken,
   },
 };

@@ -428,7 +428,7 @@ export const sessionCommands: CommandTable = {
     load: async () => (await import("./sessions.ts")).close,
   },
   "session kill [ref]": {
-    summary: "force-close another client's session, or all sessions of a token",
+    summary: "force-close another client's session, or all sessions of an access token",
     details: [
       "The session's locks are granted to others once the holder can no longer consider its lease valid, at the latest when its TTL",
       "expires. Check with the owner first; `session show REF` shows who it is. If you know that the holder is dead, --holder-is-gone",
@@ -439,7 +439,7 @@ export const sessionCommands: CommandTable = {
     options: {
       "--reason <text>": ["reason shown to the session's owner", required],
       "--of-token <name>": [
-        "kill all sessions of this token (even a deleted one) instead of one session",
+        "kill all sessions of this access token (even a deleted one) instead of one session",
         nonEmpty,
       ],
       "--holder-is-gone": "assert that the holder is dead, and do not wait for its TTL to expire",
@@ -449,7 +449,7 @@ export const sessionCommands: CommandTable = {
       "holdfast session kill 3f9a0c11d2e4b765 --reason 'its job was cancelled' --holder-is-gone":
         "free the locks of a dead job",
       "holdfast session kill --of-token ci --reason 'secret leaked'":
-        "end a token's sessions after `token delete` or `--new-secret`",
+        "end an access token's sessions after `token delete` or `--new-secret`",
     },
     load: async () => (await import("./sessions.ts")).kill,
   },

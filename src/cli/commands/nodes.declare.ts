@@ -61,7 +61,7 @@ export const nodeCommands: CommandTable = {
       ],
       "--despite-clock": "restore even if the backup's timestamp is in the future",
       "--backups [token-file]": [
-        "schedule daily backups on this host; a secured cluster needs a token with the backup role",
+        "schedule daily backups on this host; a secured cluster needs an access token with the backup role",
         (option) => option.conflicts(["join", "restore"]),
       ],
       "--rollback": [

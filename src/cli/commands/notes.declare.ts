@@ -4,7 +4,10 @@ import { env, nonEmpty, type Options, page } from "../options.ts";
 
 const filters: Options = {
   "--lock <name>": ["match only this lock's note", nonEmpty],
-  "--of-token <name>": ["match only notes last written with this token (even a deleted one)", nonEmpty],
+  "--of-token <name>": [
+    "match only notes last written with this access token (even a deleted one)",
+    nonEmpty,
+  ],
   "--older-than <duration>": "match only notes written at least this long ago",
 };
 
@@ -50,7 +53,7 @@ export const noteCommands: CommandTable = {
     options: { ...filters, "--all": "remove all notes" },
     examples: {
       "holdfast notes remove invoice/ --older-than 30d": "expire old records",
-      "holdfast notes remove --of-token ci": "free up one token's quota",
+      "holdfast notes remove --of-token ci": "free up one access token's quota",
     },
     load: async () => (await import("./notes.ts")).remove,
   },

@@ -103,7 +103,7 @@ export const fields: readonly Field[] = [
       bodyBytes: [1024, 1_048_576, "Maximum size of a request body."],
       batchBytes: [1024, 8_388_608, "Maximum size of a batch request body."],
       connections: [1, 1_000_000, "Maximum number of client connections."],
-      jobs: [0, 10_000, "Maximum number of monitored jobs. One token may use half of them."],
+      jobs: [0, 10_000, "Maximum number of monitored jobs. One access token may use half of them."],
       redirectedClients: [
         0,
         1_000_000,
@@ -160,7 +160,7 @@ export const fields: readonly Field[] = [
   {
     path: "security.anonymous",
     type: { kind: "word", words: rankedRoles },
-    doc: "Role of callers without a token. Defaults to none if `tls` is set, otherwise admin.",
+    doc: "Role of callers without an access token. Defaults to none if `tls` is set, otherwise admin.",
   },
   {
     path: "security.open",

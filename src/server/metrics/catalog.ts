@@ -157,7 +157,7 @@ export const metricCatalog = {
   notes: gauge("number of lock notes"),
   note_bytes: gauge("approximate memory used by all notes"),
   note_bytes_max: gauge(
-    "memory budget for notes while this node is the leader; a single token may use half of it",
+    "memory budget for notes while this node is the leader; a single access token may use half of it",
   ),
   jobs: gauge("monitored jobs, by state", "state"),
   job_overdue: gauge("1 if the job has had no success for longer than it may", "lock"),

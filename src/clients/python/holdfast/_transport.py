@@ -152,7 +152,9 @@ class Transport:
         if cluster.id:
             headers["holdfast-cluster"] = cluster.id
         try:
-            response = pool.send(base, tls, Request(request.method, request.path, headers, request.body), tick)
+            response = pool.send(
+                base, tls, Request(request.method, request.path, headers, request.body), tick
+            )
         except ssl.SSLError:
             self.credentials.expire()
             raise
