@@ -43,6 +43,8 @@ export default defineConfig({
     reporters: ["default", "./test/support/reporter.ts"],
     sequence: { sequencer: LongestFirst },
     coverage: {
+      provider: "custom",
+      customProviderModule: "./test/tools/coverage-provider.mjs",
       // The tests run the built modules, whose source maps lead back to src/.
       include: ["dist/**/*.js"],
       reporter: ["html", "json", "json-summary"],

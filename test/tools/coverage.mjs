@@ -1,21 +1,26 @@
 /**
- * `npm run coverage [FILTER…]` runs the tests with V8's coverage, writes `coverage/index.html`, and prints the
- * branch coverage of each folder. Code that runs only in a child process, a worker or a browser counts as uncovered.
+ * `npm run coverage [FILTER…]` runs tests with V8's coverage, writes `coverage/index.html`, and prints the branch
+ * coverage of each folder of `src/`. Without a filter, it measures the quick suite and the slow tests under
+ * `test/server`, except the CPU-heavy ones. Code that runs only in a child process, a worker thread or a browser
+ * counts as uncovered, so the end-to-end tests would add little, and the figures are lower bounds.
  */
 import { spawnSync } from "node:child_process";
-import { readFileSync } from "node:fs";
+import { readdirSync, readFileSync, rmSync } from "node:fs";
 import { dirname, relative } from "node:path";
 
-const args = [
-  "vitest",
-  "run",
-  "--coverage",
-  "--project",
-  "quick",
-  "--project",
-  "slow",
-  ...process.argv.slice(2),
-];
+/** Lists the files, because vitest's `--exclude` does not apply to projects. */
+function defaultSelection() {
+  const heavy = /\/(capacity|compaction|damage|fault|heap|level-log|million-locks)\.slow\./;
+  return readdirSync("test", { recursive: true })
+    .filter((path) => path.endsWith(".test.ts") && !path.startsWith("e2e/") && !heavy.test(path))
+    .filter((path) => path.startsWith("server/") || !path.includes(".slow."))
+    .map((path) => `test/${path}`);
+}
+
+const selection = process.argv.length > 2 ? process.argv.slice(2) : defaultSelection();
+const args = ["vitest", "run", "--coverage", "--project=quick", "--project=slow", ...selection];
+// If the build fails, the previous run's figures must not be printed.
+rmSync("coverage", { recursive: true, force: true });
 process.exitCode = spawnSync("npx", args, { stdio: "inherit" }).status ?? 1;
 
 const { total: all, ...files } = JSON.parse(readFileSync("coverage/coverage-summary.json", "utf8"));
