@@ -4,7 +4,15 @@ import { type FileHandle, open } from "node:fs/promises";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from "vitest";
-import { readBackup, receiveBackup } from "../../../src/server/snapshots/backup-file.ts";
+import { SnapshotEncoder } from "../../../src/core/codec/snapshot.ts";
+import { newestVersion } from "../../../src/core/locks/machine.ts";
+import { createConfiguration } from "../../../src/core/raft/configuration.ts";
+import {
+  bufferBackup,
+  loadBackup,
+  readBackup,
+  receiveBackup,
+} from "../../../src/server/snapshots/backup-file.ts";
 import { type TemporaryDirectory, temporaryDirectory } from "../../support/temporary-directory.ts";
 
 const recorded = readFileSync(
@@ -68,4 +76,28 @@ test.each([
 
   expect(result).toMatchObject(names.length === 0 ? { kind: "file" } : { bytes: recorded.length });
   expect(readdirSync(temporary.path)).toEqual(names);
+});
+
+test("a valid backup is rejected if it is not the expected one", async () => {
+  const path = join(temporary.path, "latest.backup");
+  const { sha256 } = await receiveBackup(slowly(recorded, 9_000), path);
+
+  await expect(readBackup(path, sha256)).resolves.toMatchObject({ sha256 });
+  await expect(readBackup(path, "0".repeat(64))).rejects.toMatchObject({ kind: "damaged" });
+});
+
+test("a path that does not exist is reported as a file error, not as damage", async () => {
+  const path = join(temporary.path, "missing", "latest.backup");
+
+  await expect(readBackup(path)).rejects.toMatchObject({ kind: "file" });
+  await expect(receiveBackup(slowly(recorded, 9_000), path)).rejects.toMatchObject({ kind: "file" });
+});
+
+test("a backup from a newer release is not reported as damaged", async () => {
+  const configuration = { index: 0, configuration: createConfiguration(["n1@1"]) };
+  const header = { clusterId: "c", last: { index: 1, term: 1, time: 0, chain: 1 }, configuration };
+  const bytes = new SnapshotEncoder().begin(header, newestVersion + 1);
+
+  await expect(loadBackup(slowly(bytes, 9_000), "stdin")).rejects.toMatchObject({ kind: "newer" });
+  await expect(bufferBackup(slowly(bytes, 9_000))).rejects.toMatchObject({ kind: "newer" });
 });

@@ -553,3 +553,34 @@ test("a file in place of the directory is reported in plain words", async () => 
 
   await expectRejection("unusable", { exitCode: 73, text: /data is not a directory/ });
 });
+
+test("a store that has lost all its records is reported as lost", async () => {
+  await withHistory();
+  const db = await openDatabase(join(path, "store"), false);
+  await db.clear();
+  await db.close();
+
+  await expectRejection("lost", { exitCode: 70, text: /the store is empty/ });
+});
+
+test("an anchor that has an older term than the store at the same step is reported as damage", async () => {
+  await withHistory();
+  const anchor = openAnchorFile(join(path, "anchor"));
+  anchor.close();
+  createAnchorFile(join(path, "anchor"), { ...anchor.state, term: 0 }).close();
+
+  await expectRejection("damaged", { exitCode: 70, text: /disagree about the term/ });
+});
+
+test.each([
+  ["another magic number", 0],
+  ["a name that extends past its end", 40],
+])("an anchor slot with %s is invalid despite its checksum", async (_what, offset) => {
+  await withHistory();
+  const slot = readFileSync(join(path, "anchor")).subarray(0, 512);
+  slot.writeUInt16LE(500, offset);
+  slot.writeUInt32LE(crc32(slot, 0, 508), 508);
+  writeFileSync(join(path, "anchor"), slot);
+
+  await expectRejection("damaged", { exitCode: 70, text: /neither slot/ });
+});

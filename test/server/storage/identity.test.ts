@@ -125,3 +125,12 @@ test("the identity file is human-readable and names its node", () => {
 
   expect(readFileSync(join(temporary.path, identityFileName), "utf8")).toContain('"name": "n1"');
 });
+
+test.each(["clusterName", "name", "incarnation", "clusterId"])(
+  "an identity with an empty %s is rejected",
+  (field) => {
+    const bytes = encodeIdentity({ ...founded, [field]: "" });
+
+    expect(() => decodeIdentity(bytes)).toThrow(`${field} must be`);
+  },
+);

@@ -2,7 +2,7 @@
  * Tests that an operating system error at startup is not mistaken for corruption. The next startup must still
  * be able to open the data.
  */
-import {
+import fs, {
   appendFileSync,
   existsSync,
   readdirSync,
@@ -11,9 +11,10 @@ import {
   rmSync,
   symlinkSync,
 } from "node:fs";
+import { syncBuiltinESMExports } from "node:module";
 import { constants } from "node:os";
 import { join } from "node:path";
-import { afterEach, beforeEach, describe, expect, test } from "vitest";
+import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import { openDataDirectory, rejectionFileName } from "../../../src/server/storage/data-directory.ts";
 import { asDirectoryError, DamageError, rereadOnDamage } from "../../../src/server/storage/failure.ts";
 import { type TemporaryDirectory, temporaryDirectory } from "../../support/temporary-directory.ts";
@@ -91,6 +92,24 @@ test.runIf(existsSync(unreadable))(
     await expect(openDataDirectory({ path, expect: expected })).rejects.toMatchObject(rejection);
   },
 );
+
+test("an anchor that cannot be written fails the startup, but does not mark the directory as damaged", async () => {
+  const error = Object.assign(new Error("ENOSPC"), { code: "ENOSPC", errno: -constants.errno.ENOSPC });
+  const write = vi.spyOn(fs, "write").mockImplementation((...args: unknown[]) => {
+    setImmediate(args.at(-1) as (error: Error) => void, error);
+  });
+  syncBuiltinESMExports();
+
+  const opening = reopenAt(path).finally(() => {
+    write.mockRestore();
+    syncBuiltinESMExports();
+  });
+
+  await expect(opening).rejects.toMatchObject({ code: "unusable", cause: error });
+  const storage = await reopenAt(path);
+  expect(storage.restored.entries).toHaveLength(4);
+  await storage.close();
+});
 
 describe("storage error classification", () => {
   /** Builds the error that Node.js produces for an errno that has no symbolic name. */
