@@ -101,6 +101,19 @@ describe("a waiter that has disconnected", () => {
   });
 });
 
+it("a claim that has ended is no longer tracked as unreported", () => {
+  grant();
+  // The cancellation of a grant is the only way to observe that its claim is tracked.
+  const { id, session, terms, grant: granted } = claim();
+  const held = { ...claim(), id, session, terms, grant: granted, state: "held" } as const;
+  expect(attachments.abandon(held)).toMatchObject({ claimId: "w" });
+
+  machine.release("s", "w");
+  for (const change of machine.changes) attachments.handleChange(change, view);
+
+  expect(attachments.abandon(held)).toBeUndefined();
+});
+
 it("undelivered grants are cancelled together, unless a response is already waiting for one", () => {
   const grants = new UndeliveredGrants();
   expect([grants.add("a", true), grants.add("b", false), grants.add("c", true)]).toEqual([true, true, false]);

@@ -26,6 +26,14 @@ class LogRecorder {
 }
 
 describe("the event log", () => {
+  it("warns when members disagree about the state", () => {
+    const fields = { index: 7, members: ["n2"] };
+
+    expect(new LogRecorder().of({ kind: "disagreement", ...fields, hasDiverged: true })).toEqual([
+      ["warn", "disagreement", { ...fields, isAstray: true }],
+    ]);
+  });
+
   it.each([
     { kind: "snapshot-dropped", index: 7, why: "the log is gone" },
     { kind: "fetch-dropped", index: 7, why: "the received data is corrupt: CRC mismatch" },

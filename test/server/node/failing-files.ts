@@ -11,7 +11,9 @@ export class FailingFiles {
         const method: unknown = Reflect.get(target, name);
         if (typeof method !== "function" || name === "close") return method;
         return (...args: unknown[]) => {
-          const done = args.pop() as (error: unknown, result?: object) => void;
+          // `read` takes an optional buffer after its callback.
+          const position = args.findIndex((arg) => typeof arg === "function");
+          const done = args.splice(position)[0] as (error: unknown, result?: object) => void;
           method(...args, (error: unknown, result: object) => {
             if (this.remaining-- === 0) done(this.error);
             else done(error, name === "create" ? this.wrap(result) : result);

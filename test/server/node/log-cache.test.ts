@@ -7,6 +7,10 @@ function leaderWithLaggingFollower(): DriverFixture {
   const fixture = new DriverFixture({
     initialMembers: ["n1@1", "n2@1", "n3@1"],
     logCacheBytes: 1,
+    snapshotMaker: {
+      make: (_job, _entries, done) => queueMicrotask(() => done({ kind: "made", bytes: 1, stateHash: "" })),
+      close: async () => undefined,
+    },
   }).winElection();
   for (let i = 0; i < 10; i++) {
     fixture.open(`s${i}`);
@@ -65,6 +69,22 @@ describe("a leader with evicted entries", () => {
 
     expect(fixture.failure?.message).toContain(message);
     expect(sentToN3(fixture)).toEqual([]);
+  });
+
+  it("does not mistake entries that were compacted during the read for lost ones", async () => {
+    const fixture = leaderWithLaggingFollower();
+    // Each snapshot compacts the log up to the previous one.
+    for (const session of ["first", "second"]) {
+      fixture.open(session);
+      fixture.commit();
+      await new Promise((resolve) => fixture.node.snapshot(resolve));
+      fixture.commit();
+    }
+    fixture.stored.clear();
+
+    fixture.finishRead();
+
+    expect([sentToN3(fixture), fixture.failure]).toEqual([[], undefined]);
   });
 
   it("stops if the read fails", () => {

@@ -5,12 +5,14 @@
  */
 import { beforeEach, describe, expect, it } from "vitest";
 import { createPrng } from "../../../src/base/prng.ts";
+import { encodeCommand } from "../../../src/core/codec/command.ts";
 import {
   type SnapshotPart,
   type SnapshotRequest,
   snapshotPartBytesMax,
 } from "../../../src/core/codec/message.ts";
 import { SnapshotEncoder } from "../../../src/core/codec/snapshot.ts";
+import { NewerVersionError, newestVersion } from "../../../src/core/locks/machine.ts";
 import { createLockState } from "../../../src/core/locks/packed/state.ts";
 import type { LockState } from "../../../src/core/locks/records.ts";
 import { stateHash } from "../../../src/core/locks/snapshot/hash.ts";
@@ -163,6 +165,11 @@ class Disk {
   }
 }
 
+/** Returns the start of a snapshot that only a later release can read. */
+function newerSnapshotAt(index: number): Uint8Array {
+  return new SnapshotEncoder().begin({ ...scope, configuration, last: boundaryAt(index) }, newestVersion + 1);
+}
+
 let disk: Disk;
 beforeEach(() => {
   disk = new Disk();
@@ -231,6 +238,13 @@ describe("snapshot creation by log replay", () => {
       isInjected = disk.failing.remaining < 0;
       expect(result?.kind, `operation ${at}`).toBe(isInjected ? "failed" : "made");
     }
+  });
+
+  it("fails if its base snapshot cannot be read", () => {
+    disk.make(0, 100);
+    disk.failing.remaining = 0;
+
+    expect(disk.make(100, 200)).toEqual({ kind: "failed", error: disk.failing.error });
   });
 
   it("reports nothing once its maker is closed", async () => {
@@ -307,6 +321,22 @@ it("a snapshot file that shrinks while being read is reported as damaged", () =>
   }
 });
 
+it("damage in one chunk of a snapshot is reported once, after the read in flight has ended", () => {
+  const results: SnapshotReadResult[] = [];
+  readWhole(
+    new SnapshotReader(scope, 100),
+    (_offset, _bytesMax, done) =>
+      disk.steps.push(() => done(undefined, { bytes: new Uint8Array(100), total: 900 })),
+    (result) => results.push(result),
+  );
+
+  disk.step();
+  expect(results).toEqual([]);
+  disk.step();
+
+  expect([results, disk.steps]).toMatchObject([[{ kind: "damaged" }], []]);
+});
+
 describe("loading a snapshot at startup", () => {
   it("reads and reports a damaged snapshot only once", () => {
     for (const index of [20, 40]) disk.make(0, index);
@@ -373,6 +403,38 @@ describe("loading a snapshot at startup", () => {
     disk.folder.wipe();
     const gone = disk.start(stored);
     expect(gone).toMatchObject({ kind: "damaged", why: expect.stringContaining("its file is missing") });
+  });
+
+  it.each(["list", "read", "delete"].map((verb, position) => [verb, position] as const))(
+    "fails without falling back to an older snapshot if it cannot %s files",
+    (_verb, position) => {
+      disk.failing.remaining = position;
+
+      expect(disk.start(stored)).toEqual({ kind: "failed", error: disk.failing.error });
+      expect(disk.folder.indexes).toEqual([100, 200]);
+    },
+  );
+
+  it("does not mistake a snapshot of a newer release for a damaged one", () => {
+    disk.folder.whole(200)?.set(newerSnapshotAt(200));
+
+    expect(disk.start(stored).kind).toBe("newer-version");
+    expect(disk.folder.indexes).toEqual([100, 200]);
+  });
+
+  it("deletes nothing if the log requires a newer release", () => {
+    const data = encodeCommand({ kind: "raise-version", version: newestVersion + 1, wallMs: 0 });
+
+    expect(disk.start({ entries: [{ ...boundaryAt(1), kind: "command", data }] }).kind).toBe("newer-version");
+    expect(disk.folder.indexes).toEqual([100, 200]);
+  });
+
+  it("rejects a snapshot that is stored under another index", () => {
+    disk.folder.whole(200)?.set(disk.folder.whole(100) ?? []);
+
+    expect(disk.start(stored)).toMatchObject({
+      start: { damaged: [expect.stringContaining("it ends at entry 100 instead of 200")] },
+    });
   });
 
   it("rejects a snapshot from another cluster, entry or log", () => {
@@ -862,6 +924,42 @@ describe("a snapshot transfer", () => {
     expect(pair.to.kinds()).toEqual(["fetch-begun", "fetch-dropped"]);
     expect(pair.to.disk.folder.fetchedBytes).toBeGreaterThan(0);
     expect(pair.to.sent).toEqual([]);
+  });
+
+  it("ignores the offer of a different snapshot during file I/O", () => {
+    pair.to.snapshots.offer("n1@1", last);
+    pair.to.snapshots.offer("n1@1", boundaryAt(100));
+    while (pair.pass());
+
+    expectTransferred();
+  });
+
+  it("stops the node if the snapshot requires a newer release", () => {
+    pair.change = (part) => ({ ...part, bytes: newerSnapshotAt(last.index) });
+
+    expect(() => pair.run()).toThrow(NewerVersionError);
+    expect(pair.to.disk.folder.fetchedBytes).toBe(0);
+  });
+
+  describe("that resumes from the bytes that a newer release kept", () => {
+    beforeEach(() => {
+      const bytes = newerSnapshotAt(last.index);
+      pair.to.disk
+        .open()
+        .create(last.index, "fetched", (_error, file) => file?.append(bytes, () => undefined));
+      pair.to.disk.settle();
+    });
+
+    it("stops the node", () => {
+      expect(() => pair.run()).toThrow(NewerVersionError);
+    });
+
+    it("reports a failure to read them", () => {
+      pair.to.disk.failing.remaining = 1;
+      pair.run(1);
+
+      expect(pair.to.failure).toBe(pair.to.disk.failing.error);
+    });
   });
 
   it("stops the node if the local disk fails", () => {
