@@ -9,7 +9,7 @@ import { encodeHello } from "../../../src/server/transport/hello.ts";
 import { type FrameKind, Link } from "../../../src/server/transport/link.ts";
 import { defaultLimits } from "../../../src/server/transport/options.ts";
 import { createRejection, encodeRejection } from "../../../src/server/transport/rejection.ts";
-import { bootstrappedIdentity, heartbeat, helloOf } from "./net.ts";
+import { bootstrappedIdentity, heartbeat, helloOf, newIdentity } from "./net.ts";
 
 beforeEach(() => void vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"] }));
 afterEach(() => void vi.useRealTimers());
@@ -89,6 +89,23 @@ describe("a connection during its handshake", () => {
       expect(owner.rejectedBy).toHaveBeenCalledTimes(body === rejection ? 1 : 0);
     },
   );
+
+  it("rejects a peer with no protocol version in common", async () => {
+    const { owner, frames, receive } = start("in");
+
+    await receive("hello", encodeHello({ ...helloFrom("n2"), protocolMin: 98, protocolMax: 99 }));
+
+    expect([frames, owner.rejecting.mock.lastCall?.[1].code]).toEqual([["refused"], "protocol"]);
+    expect(owner.admit).not.toHaveBeenCalled();
+  });
+
+  it("closes if a node that is in no cluster lists members", async () => {
+    const { receive, errors } = start("in");
+
+    await receive("hello", encodeHello(helloOf(newIdentity("n2"), { known: { index: 1, members: [] } })));
+
+    expect(errors()).toEqual([expect.stringContaining("must not list members")]);
+  });
 
   it("answers pings while its admission is pending, and ignores a verdict after the timeout", async () => {
     const { connection, owner, frames, receive } = start("in");

@@ -223,6 +223,22 @@ describe("a member that requires TLS", () => {
 });
 
 describe("a cluster migrating to TLS", () => {
+  it("redials with TLS if a peer requires it, and in plaintext once that peer has reverted", async () => {
+    const addresses = await freeAddresses(names);
+    // n2 has no address for n1, so n1 learns what n2 speaks only by dialing it.
+    const n2 = await start("n2", addresses.slice(1));
+    const n1 = await start("n1", addresses, { isPlain: true });
+    await until(() => isConnected(n1));
+    expect(n1.transport.peers()[0]?.certificateExpiresAt).toBeDefined();
+    await n2.transport.close();
+    await until(() => !isConnected(n1));
+
+    await startMember(bootstrappedIdentity("n2", names), addresses.slice(1), { bootId: "boot-later" });
+    await until(() => isConnected(n1));
+
+    expect(n1.transport.peers()[0]?.certificateExpiresAt).toBeUndefined();
+  });
+
   it("connects in plaintext first, and with TLS as soon as both sides support it", async () => {
     const addresses = await freeAddresses(names);
     const quick = { timing: { tickMs: 20 } };
