@@ -560,3 +560,11 @@ test("isFormOf accepts the Kubernetes DNS forms of a host name and rejects other
   expect(isHostOrAlias(`${pod}.shop.svc.cluster.local`, `${pod}.shop.svc`)).toBe(true);
   expect(isHostOrAlias(".svc", "")).toBe(false);
 });
+
+test.each([
+  ["node: { memoryBytes: 512 }", /node\.memoryBytes.*must be at least/],
+  ["node: { historyBytes: 512 }", /node\.historyBytes.*must be at least/],
+  ["listen: { http: 127.0.0.1:7400, peer: 127.0.0.1:7400 }", /listen\.peer.*already used by listen\.http/],
+])("a cluster file with %s is rejected", (line, problem) => {
+  expect(problemsOf(`${base}${line}\n`)).toEqual([expect.stringMatching(problem)]);
+});

@@ -68,6 +68,35 @@ describe("an issuer", () => {
     expect(liveKids()).toEqual(["a"]);
   });
 
+  it("that publishes no usable key counts as failing, and its known keys are withdrawn", async () => {
+    const { issuer, log } = start(async () => []);
+
+    await vi.advanceTimersByTimeAsync(0);
+
+    expect([issuer.isFailing, issuer.keys.filter(isLive)]).toEqual([true, []]);
+    expect(log.mock.calls.map(([, event]) => event)).toEqual(["issuer-failed"]);
+  });
+
+  it("that publishes something other than a JWKS keeps its keys", async () => {
+    const { issuer, log } = start(async () => parseJwks({ error: "maintenance" }));
+
+    await vi.advanceTimersByTimeAsync(0);
+
+    expect(issuer.keys).toBe(keys);
+    expect(log.mock.lastCall?.[2].text).toContain('no "keys" array');
+  });
+
+  it("that is closed during a fetch is neither logged nor polled again", async () => {
+    const { issuer, log } = start((signal) =>
+      once(signal, "abort").then(() => Promise.reject(signal.reason)),
+    );
+
+    issuer.close();
+    await vi.advanceTimersByTimeAsync(0);
+
+    expect([log.mock.calls, vi.getTimerCount()]).toEqual([[], 0]);
+  });
+
   it("that hangs keeps its keys, is retried, and is logged once", async () => {
     const {
       issuer,
