@@ -126,7 +126,7 @@ describe("a client that disconnects while its claim waits", () => {
     await until(() => held.get(second) === 2);
 
     lost.socket.destroy();
-    await server.request("GET", `/v1/locks/${lock}`);
+    await until(() => unwatched.has(second));
     await release();
 
     expect((await retry).body).toMatchObject({ state: "held" });

@@ -4,13 +4,29 @@
  */
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { until } from "../../../support/wait.ts";
-import { type ApiTestResponse, rawConnection, type ServerFixture, startServer } from "./harness.ts";
+import { type ApiTestResponse, delegate, rawConnection, type ServerFixture, startServer } from "./harness.ts";
 
 const waiters = 20;
 let server: ServerFixture;
+/** The number of long polls that the server is holding. */
+let openPolls = 0;
 
 beforeAll(async () => {
-  server = await startServer({ settings: { waitersPerName: waiters }, http: { connections: 400 } });
+  server = await startServer({
+    settings: { waitersPerName: waiters },
+    http: { connections: 400 },
+    wrap: (node) =>
+      delegate(node, {
+        watchClaim(claimId, listener) {
+          const stop = node.watchClaim(claimId, listener);
+          openPolls++;
+          return () => {
+            openPolls--;
+            stop();
+          };
+        },
+      }),
+  });
 });
 
 afterAll(() => server.close());
@@ -48,15 +64,16 @@ describe("a node under load", () => {
     const polls = Array.from({ length: 200 }, () =>
       rawConnection(server.server.port, "GET /v1/claims/long HTTP/1.1\r\nHost: 127.0.0.1\r\n\r\n"),
     );
-    await until(() => polls.every(({ socket }) => socket.bytesWritten > 0));
+    await until(() => openPolls === 200);
 
     for (const { socket } of polls.slice(0, 100)) socket.destroy();
+    await until(() => openPolls === 100);
     await server.request("DELETE", "/v1/claims/long-held", { sessionId: holder });
     const responses = await Promise.all(
       polls.slice(100).map((poll) => poll.receive((text) => text.includes('"state":"held"'))),
     );
 
-    expect(responses).toHaveLength(100);
+    expect(responses.filter((text) => text.includes('"state":"held"'))).toHaveLength(100);
     for (const { socket } of polls) socket.destroy();
   });
 });

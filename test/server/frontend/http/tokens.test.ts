@@ -7,6 +7,7 @@ import { until } from "../../../support/wait.ts";
 import { openFrames } from "./frame-client.ts";
 import {
   type ApiTestResponse,
+  delegate,
   firstToken as first,
   followerOf,
   type Json,
@@ -19,6 +20,8 @@ import {
 
 const notLeader = { kind: "not-leader", leader: "n2" } as const;
 let server: ServerFixture;
+/** The number of long polls that the server is holding. */
+let openPolls = 0;
 let billing: string;
 let reader: string;
 
@@ -42,7 +45,20 @@ async function openSession(token: string, sessionId?: string): Promise<string> {
 }
 
 beforeAll(async () => {
-  server = await startServer({ http: { access: () => securedAccess } });
+  server = await startServer({
+    http: { access: () => securedAccess },
+    wrap: (node) =>
+      delegate(node, {
+        watchClaim(claimId, listener) {
+          const stop = node.watchClaim(claimId, listener);
+          openPolls++;
+          return () => {
+            openPolls--;
+            stop();
+          };
+        },
+      }),
+  });
   await until(() => server.node.staleView().state.version >= 3);
   billing = await createToken("billing", { role: "operate", names: "billing/" });
   reader = await createToken(
@@ -355,10 +371,12 @@ describe("a token", () => {
     const hangUp = new AbortController();
     const headers = { ...as(reader), "holdfast-session": waiter };
     const polling = fetch(`${server.url}/v1/claims/waits-on`, { headers, signal: hangUp.signal });
-    await new Promise((resolve) => setTimeout(resolve, 50));
+    await until(() => openPolls === 1);
     hangUp.abort();
     await expect(polling).rejects.toThrow();
-    await new Promise((resolve) => setTimeout(resolve, 50));
+    await until(() => openPolls === 0);
+    // A cancellation would be applied before this write.
+    await openSession(first);
 
     expect((await send(first, "GET", "/v1/claims/waits-on?pollMs=0")).body["state"]).toBe("waiting");
   });
