@@ -2,7 +2,7 @@
  * Tests clients that stay connected to a follower, which forwards their requests to the leader. Most of these
  * clients should not notice a leader change.
  */
-import { afterEach, beforeEach, describe, expect, it } from "vitest";
+import { afterEach, beforeEach, describe, expect, it, vi } from "vitest";
 import { until } from "../../../support/wait.ts";
 import { type FrameClient, openFrames } from "./frame-client.ts";
 import { delegate, type ServerFixture, startServer } from "./harness.ts";
@@ -18,6 +18,8 @@ let takesClients: boolean;
 let redirectedClients: number;
 /** Messages to these members are dropped. */
 let unreachable: Set<Name>;
+/** The dropped messages, concatenated. */
+let dropped: string;
 /** If true, the transport accepts no messages. */
 let isCongested: boolean;
 /** Length of the longest peer message, and the total length of all peer messages. */
@@ -27,7 +29,7 @@ const clients: FrameClient[] = [];
 
 beforeEach(async () => {
   [leader, term, takesClients, redirectedClients, unreachable] = ["a", 1, true, 0, new Set()];
-  [longest, total, isCongested] = [0, 0, false];
+  [longest, total, isCongested, dropped] = [0, 0, false, ""];
   const started = await Promise.all(names.map(async (name) => [name, await start(name)] as const));
   nodes = Object.fromEntries(started) as Record<Name, ServerFixture>;
   await leaderChecked();
@@ -62,7 +64,8 @@ function start(name: Name): Promise<ServerFixture> {
           longest = Math.max(longest, message.length);
           total += message.length;
           setImmediate(() => {
-            if (!unreachable.has(to as Name)) nodes[to as Name].server.handlePeerMessage(name, message);
+            if (unreachable.has(to as Name)) dropped += message;
+            else nodes[to as Name].server.handlePeerMessage(name, message);
           });
           return true;
         },
@@ -361,11 +364,35 @@ describe("a client that cannot follow a redirect", () => {
     await openEverywhere("session-of-a-holder");
     unreachable.add("a");
     const pending = nodes.b.request("POST", "/v1/sessions/session-of-a-holder:keepalive", {});
-    await until(() => total > 0);
+    await until(() => dropped.includes(":keepalive"));
 
     elect("b");
 
     expect((await pending).status).toBe(200);
+  });
+
+  it.each([
+    ["no-leader", { claimId: "chosen" }],
+    ["indeterminate", {}],
+  ])("gets %s instead of the redirect of a leader that has just stepped down (%j)", async (code, ids) => {
+    const sessionId = await nodes.a.openSession();
+    vi.spyOn(nodes.a.node, "propose").mockImplementation((_, reply) =>
+      reply({ kind: "not-leader", leader: "n2" }),
+    );
+
+    const response = await nodes.b.request("POST", "/v1/claims", { sessionId, lock: "x", ...ids });
+
+    expect(response).toMatchObject({ status: 503, body: { code } });
+  });
+
+  it("learns when to retry if the leader is overloaded", async () => {
+    vi.spyOn(nodes.a.node, "propose").mockImplementation((_, reply) =>
+      reply({ kind: "overloaded", reason: "queue" }),
+    );
+
+    const { body, headers } = await nodes.b.request("POST", "/v1/sessions", {});
+
+    expect([body["code"], headers["retry-after"]]).toEqual(["overloaded", expect.stringMatching(/^\d+$/)]);
   });
 
   it("is redirected if the leader runs a release that takes no forwarded clients", async () => {
@@ -399,7 +426,7 @@ describe("a client that cannot follow a redirect", () => {
     await hold("in-doubt");
     unreachable.add("a");
     const pending = nodes.b.request("POST", "/v1/claims/in-doubt:revoke", { reason: "hotfix" }, passOnHeader);
-    await leaderChecked();
+    await until(() => dropped.includes("in-doubt:revoke"));
     nodes.b.server.handlePeerDisconnect("a");
     expect((await pending).body).toMatchObject({ status: 503, code: "indeterminate" });
   });

@@ -343,3 +343,12 @@ it("CLIENT MAINT_NOTIFICATIONS is rejected without being logged", () => {
   expect(send("CLIENT MAINT_NOTIFICATIONS ON", "CLIENT LIST")).toMatch(/^-ERR [^\r]*\r\n-ERR [^\r]*\r\n$/);
   expect(refused).toEqual(["CLIENT LIST"]);
 });
+
+it.each([
+  ["SELECT x", "invalid DB index"],
+  ["EXEC", "EXEC without MULTI"],
+  ["DISCARD", "DISCARD without MULTI"],
+  ["EVAL redis.call('get',{}) 0", "must be strings or integers"],
+])("%s is rejected, and the connection stays usable", (line, error) => {
+  expect(connect()(line, "PING")).toMatch(new RegExp(`^-ERR .*${error}.*\\r\\n\\+PONG`));
+});

@@ -2,7 +2,7 @@
  * Tests batching of Redis commands on a real member. Each command gets its own reply, regardless of the
  * others' outcomes.
  */
-import { afterEach, describe, expect, it } from "vitest";
+import { afterEach, describe, expect, it, vi } from "vitest";
 import type { Settings } from "../../../../src/core/locks/settings.ts";
 import { execute } from "../../../../src/server/frontend/redis/commands.ts";
 import { Keys } from "../../../../src/server/frontend/redis/keys.ts";
@@ -250,6 +250,16 @@ describe("a Redis holder", () => {
 
     expect((await Promise.all(load)).map(firstWord)).toContain("TRYAGAIN");
     expect(replies).toEqual([1, 1]);
+  });
+
+  it("rejects a renewal that does not fit into the leader's reserve, instead of retrying it", async () => {
+    const { node, send } = await start();
+    await send("SET a mine");
+    vi.spyOn(node, "propose").mockImplementationOnce((_, reply) =>
+      reply({ kind: "overloaded", reason: "log-full" }),
+    );
+
+    expect(firstWord(await send("PEXPIRE a 60000"))).toBe("TRYAGAIN");
   });
 
   it("renews in a batch whose new keys the leader rejects", async () => {

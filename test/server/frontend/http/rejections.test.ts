@@ -1,0 +1,171 @@
+/** Tests rejections that need a node in a rare state: in an upgrade, bootstrapping, deposed or removed. */
+import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from "vitest";
+import * as versions from "../../../../src/core/locks/versions.ts";
+import type { HttpServerOptions } from "../../../../src/server/frontend/handlers/contract.ts";
+import type { HoldfastNode, View } from "../../../../src/server/node/contract.ts";
+import {
+  delegate,
+  firstToken,
+  followerOf,
+  type ServerFixture,
+  securedAccess,
+  serve,
+  startServer,
+} from "./harness.ts";
+
+const sessionId = "the-session-of-this-test";
+const notLeader = { kind: "not-leader", leader: "n2" } as const;
+const access = () => securedAccess;
+const admin = { "holdfast-token": firstToken };
+let server: ServerFixture;
+
+beforeAll(async () => {
+  server = await startServer({ http: { access } });
+  await server.request("POST", "/v1/sessions", { sessionId, ttlMs: 300_000 }, admin);
+  const claim = { sessionId, claimId: "c", lock: "a", mode: "shared" };
+  expect((await server.request("POST", "/v1/claims", claim, admin)).body["state"]).toBe("held");
+});
+
+afterAll(() => server.close());
+
+/** Sends one request, such as `GET /readyz`, to the node with some of its methods replaced. */
+async function send(
+  overrides: Partial<HoldfastNode>,
+  line: string,
+  body?: object,
+  http: Partial<HttpServerOptions> = {},
+) {
+  const served = await serve(delegate(server.node, overrides), { http: { access, ...http } });
+  onTestFinished(() => served.server.close());
+  const [method = "", path = ""] = line.split(" ");
+  return served.request(method, path, body, admin);
+}
+
+/** Returns overrides for a node whose state has these fields, and that accepts no proposal. */
+function withState(fields: Partial<View["state"]>): Partial<HoldfastNode> {
+  const current = server.node.staleView();
+  const view = { ...current, state: { ...current.state, ...fields } };
+  return {
+    staleView: () => view,
+    leaderView: () => view,
+    read: (reply) => reply({ kind: "confirmed", view }),
+    propose: (_proposal, reply) => reply({ kind: "indeterminate" }),
+  };
+}
+
+describe("during an upgrade", () => {
+  it.each([
+    ["minHold", versions.minHoldVersion, "POST /v1/claims", { sessionId, lock: "b", minHoldMs: 1_000 }],
+    ["slots", versions.slotsVersion, "POST /v1/semaphores/s:acquire", { sessionId, slots: true }],
+    ["latest", versions.latestVersion, "POST /v1/claims", { sessionId, lock: "b", latest: "web" }],
+    ["revoke", versions.revokeVersion, "POST /v1/claims/c:revoke", { reason: "stuck" }],
+    ["jobs", versions.jobsVersion, "POST /v1/claims/c:start-job", { sessionId, overdueAfterMs: 3_600_000 }],
+    ["longTokenNames", versions.longTokenNamesVersion, `DELETE /v1/tokens/${"t".repeat(100)}`, undefined],
+  ] as const)(
+    "a request that uses %s is proposed only from version %i on",
+    async (_feature, version, line, body) => {
+      const before = await send(withState({ version: version - 1 }), line, body);
+      const after = await send(withState({ version }), line, body);
+
+      expect([before.body, after.body]).toMatchObject([
+        { code: "config-conflict", reason: "version" },
+        { code: "indeterminate" },
+      ]);
+    },
+  );
+
+  it("the leader enforces the note quota that older members cannot", async () => {
+    const node = withState({ version: versions.notesVersion, noteBytes: 101 });
+
+    const { body } = await send(
+      node,
+      "POST /v1/claims/c:note",
+      { sessionId, note: "x" },
+      { noteBytesMax: 100 },
+    );
+
+    expect(body).toMatchObject({ limit: "noteBytes", max: 100 });
+  });
+});
+
+it.each([
+  ["GET /v1/cluster/settings", undefined],
+  ["POST /v1/sessions", {}],
+])("%s is retryable while the cluster is bootstrapping", async (line, body) => {
+  expect(await send(withState({ settings: undefined }), line, body)).toMatchObject({
+    status: 503,
+    body: { code: "no-leader" },
+  });
+});
+
+it("a removed node is unready, and redirects a request for the cluster's status", async () => {
+  const node: Partial<HoldfastNode> = {
+    status: () => ({ ...followerOf("n2"), isRemoved: true }),
+    notLeading: () => notLeader,
+  };
+
+  expect((await send(node, "GET /readyz")).status).toBe(503);
+  expect((await send(node, "GET /v1/cluster")).status).toBe(307);
+});
+
+describe("a leader that is deposed during the request", () => {
+  it("redirects a leadership transfer", async () => {
+    const response = await send(
+      { transferLeadership: () => notLeader },
+      "POST /v1/cluster:transfer-leadership",
+      {},
+    );
+
+    expect(response.status).toBe(307);
+  });
+
+  it("does not report that it has ended a token's sessions", async () => {
+    const { body } = await send({}, "PUT /v1/tokens/ci", { grants: [{ role: "acquire", names: "*" }] });
+    await server.request(
+      "POST",
+      "/v1/sessions",
+      { ttlMs: 300_000 },
+      { "holdfast-token": String(body["token"]) },
+    );
+
+    const response = await send(withState({}), "POST /v1/tokens/ci:end-sessions", { reason: "leaked" });
+
+    expect(response.body["code"]).toBe("indeterminate");
+  });
+});
+
+it("a snapshot that fails is retryable, and the response has the cause", async () => {
+  const { body } = await send(
+    { snapshot: (reply) => reply({ kind: "failed", why: "out of memory" }) },
+    "GET /v1/cluster/backup",
+  );
+
+  expect(body).toMatchObject({
+    code: "overloaded",
+    reason: "snapshot",
+    detail: expect.stringContaining("out of memory"),
+  });
+});
+
+it("a request that cannot be encoded as a log entry is reported as a bug", async () => {
+  const internalError = vi.fn();
+
+  const { status } = await send(
+    { propose: (_proposal, reply) => reply({ kind: "unwritable" }) },
+    "POST /v1/sessions",
+    {},
+    { internalError },
+  );
+
+  expect([status, internalError.mock.calls.length]).toEqual([500, 1]);
+});
+
+it.each([
+  ["GET /v1/jobs?limit=0", "limit", undefined],
+  ["GET /v1/oldest?limit=0", "limit", undefined],
+  ["POST /v1/claims/c:note", "/replaces", { sessionId, note: "x", replaces: "\ud800" }],
+  ["POST /v1/claims/c:start-job", "id", { sessionId, overdueAfterMs: 3_600_000 }],
+  ["PUT /v1/tokens/t", "/grants/0/names", { grants: [{ role: "read", names: "a\u0000" }] }],
+])("%s names an invalid %s", async (line, path, body) => {
+  expect((await send({}, line, body)).body).toMatchObject({ code: "invalid", errors: [{ path }] });
+});
