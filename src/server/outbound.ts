@@ -7,7 +7,7 @@ import { get as getPlain, type IncomingMessage } from "node:http";
 import { get as getSecure, type RequestOptions } from "node:https";
 import { addAbortSignal, type Readable } from "node:stream";
 import { setTimeout as sleep } from "node:timers/promises";
-import { checkServerIdentity } from "node:tls";
+import { checkServerIdentity, TLSSocket } from "node:tls";
 import { getProxyForUrl } from "proxy-from-env";
 import { errorMessageOf } from "../base/error-message.ts";
 
@@ -97,11 +97,16 @@ async function request(
   };
   try {
     const response = await new Promise<IncomingMessage>((resolve, reject) => {
-      (url.protocol === "http:" ? getPlain : getSecure)(url, options, resolve).on("error", reject);
+      (url.protocol === "http:" ? getPlain : getSecure)(url, options, resolve)
+        .on("error", reject)
+        .on("close", () => reject(new Error("no response")));
     });
     const { statusCode: status = 0 } = response;
-    if (status === 200) return await readJson(response, signal);
+    // If no tunnel opens, the agent passes the proxy's own bytes on as the response. They could forge signing keys.
+    const isAuthentic = url.protocol === "http:" || response.socket instanceof TLSSocket;
+    if (status === 200 && isAuthentic) return await readJson(response, signal);
     response.destroy();
+    if (status === 200) throw new PermanentError("a response without TLS");
     const isTransient = status >= 500 || status === 408 || status === 429;
     throw isTransient ? new Error(`status ${status}`) : new PermanentError(`status ${status}`);
   } catch (error) {

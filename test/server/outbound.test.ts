@@ -79,6 +79,22 @@ describe("an outbound request", () => {
     expect(error).not.toContain("secret");
   });
 
+  it("does not take a proxy's own response for the service's", async () => {
+    await startProxy((socket) =>
+      socket.end("HTTP/1.1 100 Continue\r\n\r\nHTTP/1.1 200 OK\r\nContent-Length: 3\r\n\r\n[2]"),
+    );
+
+    await expect(get(await blockedPort())).rejects.toThrow("without TLS through the proxy");
+  });
+
+  it("fails if the proxy switches protocols", async () => {
+    await startProxy((socket) =>
+      socket.write("HTTP/1.1 101 OK\r\nConnection: upgrade\r\nUpgrade: other\r\n\r\n"),
+    );
+
+    await expect(get(await blockedPort())).rejects.toThrow("through the proxy");
+  });
+
   it("skips the proxy for a host in no_proxy", async () => {
     const tunnels = await startProxy(() => {});
     vi.stubEnv("no_proxy", "other.test, 127.0.0.1");
