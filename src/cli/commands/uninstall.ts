@@ -28,7 +28,7 @@ export async function uninstall({ options, output }: Invocation<UninstallOptions
   if (isActive(backupTimerFile))
     output.note(
       "warning",
-      "warning: this ends the host's scheduled backups. Run `holdfast install --backups` on another host.",
+      "warning: this ends the host's scheduled backups. Run `holdfast install --backups` on another host, or after reinstalling.",
     );
   if (!dryRun) for (const step of steps) await perform(step, output);
   const descriptions = steps.map(({ text }) => text);
@@ -55,8 +55,8 @@ function loadInstalledConfig(isForced: boolean): ClusterConfig | undefined {
 
 async function checkStoppable({ members }: ClusterConfig): Promise<void> {
   const ready = [...(await probeAll(members))].flatMap(([id, health]) => (health === "ready" ? [id] : []));
-  const local = ready.filter((id) => isActive(nodeUnitOf(id)));
-  if (local.length === 0 || ready.length - local.length > members.length / 2) return;
+  const local = members.map(({ id }) => id).filter((id) => isActive(nodeUnitOf(id)));
+  if (local.length === 0 || ready.filter((id) => !local.includes(id)).length > members.length / 2) return;
   throw rejection(
     `without ${local.join(", ")}, the cluster would have no quorum`,
     "Remove or replace the member first. To shut the whole cluster down, pass --force.",

@@ -25,6 +25,11 @@ export function planRollback(
       "Unpack that release's archive, and run its `bin/holdfast install`.",
     );
   const [current, previous] = [readlinkSync(commandPath), readlinkSync(previousCommandPath)];
+  if (current === previous)
+    throw rejection(
+      "an upgrade or a rollback was interrupted",
+      "Run `bin/holdfast install` from the newer release, and then roll back.",
+    );
   const unit = nodeUnitOf(target.self.id);
   if (isActive(unit) && options.force !== true) checkQuorum(target.self.id, health);
   const switchTo = (launcher: string): Promise<void> => {
@@ -41,8 +46,7 @@ export function planRollback(
     rmSync(previousCommandPath);
   };
   return [
-    // The two are equal after an interrupted rollback.
-    ...(current === previous ? [] : planBackupProgram(current)),
+    ...planBackupProgram(current),
     { text: `link ${commandPath} to ${previous}, and restart ${unit}`, run },
   ];
 }

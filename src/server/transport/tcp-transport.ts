@@ -309,7 +309,7 @@ class SocketTransport implements TcpTransport, ConnectionOwner, PeerOwner, Boots
     this.notice(
       "warn",
       `queue ${to}`,
-      `dropping messages to ${connection.hello?.name}: the send queue is full`,
+      `dropping messages to ${connection.hello?.name}: the send queue is full, or a message is too large`,
     );
   }
 

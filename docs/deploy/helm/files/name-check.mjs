@@ -33,7 +33,7 @@ async function stateOf(id, service) {
     if (headers["holdfast-node"] !== id) return "absent";
     return statusCode === 200 ? "ready" : "unready";
   } catch (error) {
-    if (error.code === "EAI_AGAIN") return "unknown";
+    if (["EAI_AGAIN", "EHOSTUNREACH"].includes(error.code)) return "unknown";
     return error.message === "silent" ? "silent" : "absent";
   }
 }
