@@ -40,7 +40,7 @@ async function run(
 /** Saves the manual's recipe under this heading as a module. */
 function saveRecipe(heading: string, module: string): void {
   const [, code = ""] =
-    /```python\n([^]*?)```/.exec(readManual("reference/python.md").split(`### ${heading}\n`)[1] ?? "") ?? [];
+    /```python\n([^]*?)```/.exec(readManual("reference/python.md").split(`## ${heading}\n`)[1] ?? "") ?? [];
   writeFileSync(join(cluster.directory, `${module}.py`), code);
 }
 
@@ -158,6 +158,18 @@ try: app.worker_main(["--quiet", "worker", "--pool=threads", "--without-mingle",
 finally: print(holdfast.health().reason, Holdfast().once("terminated", "monday", id, wait=0).ran)`;
 
     expect(await run("python", ["-c", program])).toMatch(/the client is closed False\n$/);
+  });
+
+  it("finishes its block and exits with 0 after SIGTERM, in the shutdown recipe", async () => {
+    saveRecipe("Shutdown", "worker");
+    const program = `
+import runpy, signal
+def work():
+    signal.raise_signal(signal.SIGTERM)
+    print("finished")
+runpy.run_module("worker", {"work": work})`;
+
+    expect(await run("python", ["-c", program])).toBe("finished\n");
   });
 
   it("responds with 409 while another request has the lock, in the Django recipe", async () => {
