@@ -21,8 +21,8 @@ const responseBytesMin = 1 << 22;
 /** What both processes take under load with an empty state. */
 const baseBytes = 320 << 20;
 /**
- * Each process has a copy of the state, and up to half as much garbage (`heap.ts`). The snapshot process keeps
- * about one more copy resident, because it outgrows its tables while it loads.
+ * Each process has a copy of the state, and up to half as much garbage (`heap.ts`). The rest is for
+ * memory that they have freed but not returned to the system.
  */
 const bytesPerStateByte = 4;
 

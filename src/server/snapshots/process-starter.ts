@@ -46,9 +46,10 @@ const script =
 /**
  * Node.js options. Use a single GC thread, because on a two-core host the default five threads would starve
  * the node of CPU. Nearly everything that the program allocates survives, so a larger young generation would only
- * take memory.
+ * take memory. During incremental marking, Node.js 24 lets the young generation grow far beyond that size, and
+ * pauses do not matter here.
  */
-const options = ["--single-threaded-gc", "--max-semi-space-size=16"];
+const options = ["--single-threaded-gc", "--max-semi-space-size=16", "--no-incremental-marking"];
 
 /** The number of trailing stderr characters to report when the program fails. */
 const stderrTailMax = 2_000;
