@@ -31,6 +31,10 @@ export const memberProblems = {
     summary: "has a certificate that does not cover its client address",
     remedy: "Install a certificate that covers the host in its http address. No restart is needed.",
   },
+  "log-full": {
+    summary: "has a full log, and is waiting for a snapshot",
+    remedy: "Check its disk and its memory, or raise node.logBytes.",
+  },
   "issuer-keys": {
     summary: "has no signing keys of a JWT issuer",
     remedy: "Look for issuer-failed in its log.",

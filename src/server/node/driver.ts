@@ -145,6 +145,7 @@ class Driver implements NodeDriver {
       raft: this.#raft,
       host: options.host,
       isBehind: () => this.#missing() > 0,
+      isLogBlocked: () => this.#logFullness() === "exhausted" && !this.#snapshots.isCurrent,
       isServing: () => this.isServing,
       broadcast: (report) => this.#broadcast(report),
     });

@@ -17,6 +17,8 @@ export interface HealthDeps {
   readonly raft: Raft;
   readonly host: NodeHost;
   readonly isBehind: () => boolean;
+  /** True while this node, as the leader, could append nothing until a snapshot completes. */
+  readonly isLogBlocked: () => boolean;
   readonly isServing: () => boolean;
   readonly broadcast: (report: HealthReport) => void;
 }
@@ -27,6 +29,11 @@ const reportTimeoutsMax = 4;
 const failedChecksMin = 3;
 /** One failed snapshot may be an accident, and the next attempt may be days away. */
 const failedSnapshotsMin = 2;
+/**
+ * A blocked log counts after this many election timeouts. A leader writes no entries meanwhile, so the disk monitor
+ * would not notice a slow or hung disk.
+ */
+const blockedTimeoutsMin = 3;
 
 export class Health {
   readonly disk: DiskMonitor;
@@ -35,6 +42,7 @@ export class Health {
   #isolatedChecks = 0;
   #undialableChecks = 0;
   #failedSnapshots = 0;
+  #blockedTicks = 0;
   /** This node's problems as of its last report. */
   #reported: readonly MemberProblem[] = [];
   readonly #reports = new Map<
@@ -49,11 +57,12 @@ export class Health {
 
   /** Returns this node's current problems. */
   problems(): readonly MemberProblem[] {
-    const { host, isBehind } = this.#deps;
+    const { config, host, isBehind } = this.#deps;
     const problems: MemberProblem[] = this.disk.problem === undefined ? [] : [this.disk.problem];
     if (isBehind()) problems.push("behind");
     if (this.#isolatedChecks >= failedChecksMin) problems.push("isolated");
     if (this.#undialableChecks >= failedChecksMin) problems.push("undialable");
+    if (this.#blockedTicks >= blockedTimeoutsMin * config.electionTicks) problems.push("log-full");
     if (this.#failedSnapshots >= failedSnapshotsMin) problems.push("snapshots-failing");
     return [...problems, ...(host.problems?.() ?? [])];
   }
@@ -76,8 +85,9 @@ export class Health {
   }
 
   tick(): void {
-    const { config, broadcast } = this.#deps;
+    const { config, broadcast, isLogBlocked } = this.#deps;
     this.disk.tick();
+    this.#blockedTicks = isLogBlocked() ? this.#blockedTicks + 1 : 0;
     if (++this.#ticks % config.electionTicks !== 0) return;
     for (const [member, { atTick }] of this.#reports)
       if (this.#ticks - atTick > reportTimeoutsMax * config.electionTicks) this.#reports.delete(member);

@@ -166,6 +166,20 @@ it("a node reports that no peer has dialed it once that persists, and reports it
   expect(reportsOf(fixture)).toEqual(["n2@1 ", "n3@1 "]);
 });
 
+it("a leader reports a log that stays full while its snapshot hangs", () => {
+  const snapshotMaker = { make: () => {}, close: async () => undefined };
+  const fixture = new DriverFixture({ logBytes: 1_000, snapshotMaker }).lead();
+  const problemsAfter = (ms: number, logBytes: number) => {
+    fixture.logBytes = logBytes;
+    fixture.pass(ms);
+    return fixture.node.status().problems;
+  };
+
+  expect(problemsAfter(2_000, 1_200)).toEqual([]);
+  expect(problemsAfter(500, 1_200)).toEqual(["log-full"]);
+  expect(problemsAfter(100, 1_000)).toEqual([]);
+});
+
 it("a node reports failing snapshots from the second failure in a row until a success", () => {
   const make = vi.fn<SnapshotMaker["make"]>();
   const fixture = new DriverFixture({ snapshotMaker: { make, close: async () => undefined } }).lead();
