@@ -12,3 +12,22 @@ export function progressOf({ driver }: SimMember): string {
   const status = driver?.status();
   return `${status?.lastIndex} ${status?.fetching?.index} ${status?.fetching?.bytes}`;
 }
+
+/**
+ * A leader from before the faults may have to rebuild its quorum from members that lag. It commits nothing until
+ * they have caught up.
+ */
+export class QuorumCatchUp {
+  #progress = "";
+  #progressMs = 0;
+
+  /** Returns true while the quorum needs a lagging member, and one has progressed within the last second. */
+  isPending(reachableVoters: readonly SimMember[], voterCount: number, sinceHealedMs: number): boolean {
+    const committed = Math.max(...reachableVoters.map(({ driver }) => driver?.status().commitIndex ?? 0));
+    const lagging = reachableVoters.filter(({ driver }) => (driver?.status().lastIndex ?? 0) < committed);
+    if (reachableVoters.length - lagging.length > voterCount / 2) return false;
+    const progress = lagging.map(progressOf).join();
+    if (progress !== this.#progress) [this.#progress, this.#progressMs] = [progress, sinceHealedMs];
+    return sinceHealedMs < Math.min(catchUpMsMax, this.#progressMs + 1_000);
+  }
+}

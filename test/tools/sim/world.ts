@@ -17,7 +17,7 @@ import { Resource } from "../check/resource.ts";
 import { latestCancelMs } from "../check/unattended.ts";
 import { HistoryWriter } from "../check/writer.ts";
 import { SimApplication } from "./application.ts";
-import { catchUpMsMax, progressOf } from "./catch-up.ts";
+import { catchUpMsMax, progressOf, QuorumCatchUp } from "./catch-up.ts";
 import { ChangeWatcher } from "./change-watcher.ts";
 import { SimClient } from "./client.ts";
 import { SimDisk } from "./disk.ts";
@@ -133,6 +133,7 @@ export class World implements FaultWorld {
   #servingSince: number | undefined;
   #isHealed = false;
   /** When the healed cluster first had a serving leader. Liveness deadlines are measured from this time. */
+  readonly #quorumCatchUp = new QuorumCatchUp();
   #healthySince: number | undefined;
   #changesBefore = 0;
   /** The members that are healed and must converge. The others stay down or partitioned. */
@@ -352,7 +353,8 @@ export class World implements FaultWorld {
             this.#healthySince !== undefined &&
             this.#core.includes(member) &&
             this.recorder.isVoter(member) &&
-            mayStart(member),
+            mayStart(member) &&
+            !this.#isQuorumCatchingUp(this.#healthySince),
           cancelOnDisconnect,
           threads,
           rushUntil: this.plan.calmMs,
@@ -759,6 +761,12 @@ export class World implements FaultWorld {
     this.#healthySince = scheduler.now;
     this.#changesBefore = this.#leaderChanges;
     this.recorder.note("run", "well");
+  }
+
+  #isQuorumCatchingUp(healthySince: number): boolean {
+    const voters = this.members.filter((member) => this.recorder.isVoter(member));
+    const reachable = voters.filter((member) => this.#core.includes(member));
+    return this.#quorumCatchUp.isPending(reachable, voters.length, this.scheduler.now - healthySince);
   }
 
   /**
