@@ -93,8 +93,8 @@ async function bundle() {
     platform: "node",
     plugins: [paths, native],
     transform: { define: { __dirname: "import.meta.dirname", __filename: "import.meta.filename" } },
-    // Optional native add-ons, which `ws` uses if they are installed.
-    external: ["bufferutil", "utf-8-validate"],
+    // Optional packages, which `ws` and `debug` use if they are installed.
+    external: ["bufferutil", "utf-8-validate", "supports-color"],
   });
   const { output } = await made.generate({
     format: "esm",
