@@ -48,7 +48,7 @@ const foreground = {
   nohup: "nohup $S > /dev/null 2>&1; :",
   xargs: "echo x | xargs -P 2 -n 1 $S",
   make: "printf 'all:\\n\\t@$S\\n' | MAKEFLAGS= make -s -j 2 -f -",
-  "empty environment": "env -i PATH=/usr/bin:/bin $S; :",
+  "empty environment": "env -i PATH=/usr/bin:/bin:/usr/sbin:/sbin $S; :",
   "new session": "setsid -w $S; :",
   "nested run": "./holdfast run $LOCK --grace 500ms -- $S; :",
 };
