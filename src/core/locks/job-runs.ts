@@ -60,7 +60,9 @@ function jobOf({ jobs }: LockState, claim: Claim): Job | undefined {
 function countAndCombine(state: LockState, claim: Claim, report: JobReport): JobReport {
   const earlier = state.reports.get(claim.id);
   const job = jobOf(state, claim);
-  if (job !== undefined && (job.running?.claimId === claim.id || earlier === undefined))
+  // Parallel steps share one attempt, which the first report ends. A retry finds the job already failing.
+  const isNewFailure = job?.failures === 0 && isUnsuccessful(report.outcome);
+  if (job !== undefined && (job.running?.claimId === claim.id || earlier === undefined || isNewFailure))
     state.jobs.set(job.name, withRun(job, report, claim.grant?.wallMs ?? state.wallMs, state.wallMs));
   return earlier !== undefined && (isUnsuccessful(earlier.outcome) || report.outcome === "skipped")
     ? earlier

@@ -119,6 +119,23 @@ describe("a monitored job", () => {
     expect(jobs.changes).toMatchObject([{ state: "ended", report: { outcome: "failed" } }]);
   });
 
+  it.each([
+    [
+      ["succeeded", "failed", "failed"],
+      ["succeeded", "failed"],
+    ],
+    [["skipped", "failed"], ["failed"]],
+    [["failed", "succeeded"], ["failed"]],
+  ] as const)("is failing after parallel steps report %j", (reported, counted) => {
+    const jobs = new Jobs();
+    const claimId = jobs.hold();
+    for (const _ of [1, 2]) jobs.start(claimId);
+
+    for (const outcome of reported) jobs.end(claimId, { outcome }, "report-job");
+
+    expect([jobs.outcomes, jobs.stateAfter(0)]).toEqual([counted, "failing"]);
+  });
+
   it("is cleared by a rerun that has no option, and keeps its 14 newest runs", () => {
     const jobs = new Jobs();
     for (let run = 0; run < 20; run++) jobs.attempt({ outcome: "failed" });
