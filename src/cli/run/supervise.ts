@@ -103,7 +103,7 @@ class Supervision {
   #child: ChildEnd | undefined;
   #childEndedAtMs = 0;
   #ending: { readonly cause: EndCause; readonly killAtMs: number } | undefined;
-  /** When to kill the processes that outlive the command, once `--leftovers terminate` has signaled them. */
+  /** When to kill the processes that outlive the command, once they have been signaled to stop. */
   #leftoversKillAtMs: number | undefined;
   readonly #warnings: ProcessWarnings;
   /** True if the last KILL left only processes that cannot be signaled. */
@@ -169,7 +169,7 @@ class Supervision {
 
   /** A command that the run is terminating has no leftovers: all of its processes must exit. */
   get #ignoresLeftovers(): boolean {
-    return this.#parts.plan.leftovers === "ignore" && this.#ending === undefined;
+    return this.#parts.plan.leftovers === "ignore" && this.#killAtMs === Infinity;
   }
 
   #check(): void {
@@ -321,8 +321,11 @@ class Supervision {
   /** Called repeatedly, because a process may have been forked since the last KILL. */
   #kill(): void {
     const { group, report } = this.#parts;
-    if (!this.#isKilled)
+    if (!this.#isKilled) {
       report.info("killed", "the command did not exit in time; sending KILL", { pid: group.pid });
+      // The hold may end before the next poll at the current interval.
+      this.#goneEveryMs = goneMsMin;
+    }
     this.#isKilled = true;
     group.signal("SIGKILL");
     this.#hasOnlySurvivors = this.#warnings.checkSurvivors();
@@ -372,10 +375,13 @@ class Supervision {
   }
 
   #childEnded(end: ChildEnd): void {
-    const { group, report, hold, plan } = this.#parts;
+    const { group, report, hold, plan, signals } = this.#parts;
     this.#child = end;
     this.#childEndedAtMs = performance.now();
     report.info("exited", `the command exited with ${end.signal ?? end.code}`, { ...end });
+    // A shell dies of a stop signal at once, while its current step may still be working under the lock.
+    if (this.#ignoresLeftovers && plan.forwardTo !== "command" && signals.lastStopSignal() !== undefined)
+      this.#leftoversKillAtMs = this.#session.clock.now() + plan.graceMs;
     if (!this.#ignoresLeftovers && !group.isGone()) {
       const count = Math.max(1, group.members().length);
       const others =
