@@ -105,6 +105,18 @@ describe("the outcome of a run", () => {
     expect(await historyOf(lock, 1)).toMatchObject([{ outcome: "failed" }]);
     expect(await jobOf(inner)).toMatchObject({ state: "failing" });
   });
+
+  it.each([
+    ["is monitored too", [], monitored],
+    ["belongs to a named holder", ["--as", "nesting"], []],
+  ])("is not that of a run under its hold that %s", async (_, outer, inner) => {
+    const lock = name();
+    const script = `${commandLine(["run", lock, ...inner, "--", "true"])} && exit 3`;
+
+    await run([lock, ...outer, ...monitored, "-c", script]).ended;
+
+    expect((await jobOf(lock))?.runs).toMatchObject([{ outcome: "failed", exitCode: 3 }]);
+  });
 });
 
 describe("holdfast jobs", () => {

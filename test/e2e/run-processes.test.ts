@@ -1,7 +1,7 @@
 /** Tests `holdfast run` with leftovers, reloads, processes of other users, and as PID 1. */
 import { spawnSync } from "node:child_process";
 import { afterAll, afterEach, beforeAll, describe, expect, it } from "vitest";
-import { start, startFile } from "../cli/process.ts";
+import { commandLine, start, startFile } from "../cli/process.ts";
 import type { Cluster } from "../support/cluster.ts";
 import { program } from "../support/root.ts";
 import { until } from "../support/wait.ts";
@@ -62,6 +62,32 @@ describe("--leftovers", () => {
 
     expect([(await running.ended).code, isRunning(pid)]).toEqual([91, false]);
   });
+
+  it("ignore does not release the lock while a step outlives its interrupted shell", async () => {
+    const script = `sh -c 'trap "" TERM; echo pids $$; exec sleep 600 > /dev/null 2>&1'; true`;
+    const running = run([name(), "--leftovers", "ignore", "--grace", "200ms", "-c", script]);
+    const [pid = 0] = await pidsAfter(running, "pids");
+
+    signal(running.pid, "SIGTERM");
+
+    expect([(await running.ended).code, isRunning(pid)]).toEqual([143, false]);
+  });
+});
+
+it.each([
+  ["ignored", ["--leftovers", "ignore"], ""],
+  ["detached", [], "setsid -f"],
+])("a nested run that is %s keeps its lock when the outer run ends", async (_, policy, detach) => {
+  const [outer, inner] = [name(), name()];
+  const nested = commandLine(["run", inner, "-c", "echo pids $$ $PPID; exec sleep 600"]);
+  const running = run([outer, ...policy, "-c", `echo outer $$; ${detach} ${nested} & exec sleep 600`]);
+  const [command = 0] = await pidsAfter(running, "outer");
+  await pidsAfter(running, "pids");
+
+  signal(command, "SIGTERM");
+  await waitForRunEvent(running, "released");
+
+  expect([await lock(outer), await lock(inner)]).toMatchObject([{ holders: [] }, { holders: [{}] }]);
 });
 
 it("`holdfast elect` campaigns again after a reload, which its standby survives too", async () => {

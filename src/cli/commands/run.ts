@@ -13,7 +13,7 @@ import { connect, type HttpClient } from "../http-client.ts";
 import { Acquisition, type RunParts } from "../run/acquisition.ts";
 import { checkCommand, isOnTerminal, startChild } from "../run/child.ts";
 import { finish, reportKept } from "../run/finish.ts";
-import { startAttempt } from "../run/monitoring.ts";
+import { monitoringEnvironment, startAttempt } from "../run/monitoring.ts";
 import { isDue, jobHoldOf } from "../run/once.ts";
 import { exitCodeBeforeStart, planRun, type RunOptions, type RunPlan } from "../run/plan.ts";
 import { ReleaseWatch } from "../run/release-watch.ts";
@@ -168,7 +168,7 @@ class Run {
     const clusterLimitMs = ownership === "enclosing-hold" ? Infinity : hold.untilMs;
     const maxHoldUntilMs = Math.min(session.clock.now() + maxHoldMs, clusterLimitMs);
     const isTerminal = isOnTerminal();
-    const environment = childEnvironment(acquired, client);
+    const environment = { ...childEnvironment(acquired, client), ...monitoringEnvironment(plan, held) };
     // Yield to the event loop so that pending signals are handled before the final check.
     await new Promise((resolve) => setImmediate(resolve));
     await new Promise((resolve) => setImmediate(resolve));

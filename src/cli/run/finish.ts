@@ -16,6 +16,7 @@ import { type HeldClaim, outlivesCommand, releaseMsMax } from "../claims.ts";
 import { exitCodes } from "../exit-codes.ts";
 import { age, formatNoteLine } from "../messages.ts";
 import { enclosingHolder, type RunParts } from "./acquisition.ts";
+import { closeUnlessBorrowed } from "./borrowers.ts";
 import { sendReport } from "./monitoring.ts";
 import { jobHoldOf } from "./once.ts";
 import { type AttemptFacts, outcomeOf } from "./outcome.ts";
@@ -99,7 +100,7 @@ async function acknowledgeLoss(
   if (over.kind !== "lapsed" || !isOwnLease) {
     if (!isOwnLease) await report();
     if (session.isOwn) await session.verify(acknowledgeMsMax);
-    await session.close();
+    await closeUnlessBorrowed(ending.client, session);
   } else if (ownership !== "enclosing-hold") {
     await Promise.race([report().then(() => session.releaseInTheEnd(hold.claimId)), sleep(acknowledgeMsMax)]);
   }
@@ -132,12 +133,14 @@ async function recordIfDone(ending: Ending, facts: AttemptFacts): Promise<Attemp
 async function endHold(ending: Ending, facts: AttemptFacts, wasHeld: boolean): Promise<AttemptFacts> {
   const { ownership, hold, session } = ending;
   if (facts.wasUnprotected) {
-    if (!outlivesCommand(ownership)) await session.close();
+    if (!outlivesCommand(ownership)) await closeUnlessBorrowed(ending.client, session);
     return facts;
   }
   if (!outlivesCommand(ownership)) return release(ending, facts, wasHeld);
   if (!wasHeld) return reportUnprotected(ending, facts, `${enclosingHolder(ending)} lost ${hold.name}`);
-  await sendReport(ending, session, ending, reportOf(ending, facts), releaseMsMax);
+  // An attempt that stays unreported counts as terminated when the hold ends, so wait out an outage.
+  const timeoutMs = ending.plan.overdueAfterMs === undefined ? releaseMsMax : ending.client.timeoutMs;
+  await sendReport(ending, session, ending, reportOf(ending, facts), timeoutMs);
   if (ownership === "named-holder") reportKept(ending, session);
   return facts;
 }
@@ -154,7 +157,7 @@ async function release(ending: Ending, facts: AttemptFacts, wasHeld: boolean): P
     report.warn("unreleased", text, { lock: name, leftMs: Math.floor(released.leftMs) });
     return facts;
   }
-  await session.close();
+  await closeUnlessBorrowed(client, session);
   if (released.kind === "lost")
     return cause === undefined ? reportUnprotected(ending, facts, released.detail) : facts;
   report.info("released", `released ${name}`, { lock: name });

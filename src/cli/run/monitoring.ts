@@ -28,7 +28,7 @@ export async function startAttempt(
   { hold: { claimId } }: HeldClaim,
   signal: AbortSignal,
 ): Promise<void> {
-  if (plan.overdueAfterMs === undefined) return;
+  if (plan.overdueAfterMs === undefined || inherited("HOLDFAST_MONITORED").includes(claimId)) return;
   const limits = { timeoutMs: startMsMax, signal };
   const why = await startJob(
     client.request,
@@ -58,8 +58,24 @@ export async function sendReport(
   timeoutMs: number,
 ): Promise<void> {
   // An enclosing run reports its own outcome, which is not that of each command inside it.
-  if (ownership === "enclosing-hold" && !session.isNamedHolder && plan.overdueAfterMs === undefined) return;
+  const isCovered =
+    ownership === "enclosing-hold" &&
+    (!session.isNamedHolder || inherited("HOLDFAST_CLAIMS").includes(claimId));
+  if (isCovered && (plan.overdueAfterMs === undefined || inherited("HOLDFAST_MONITORED").includes(claimId)))
+    return;
   const send = outlivesCommand(ownership) ? reportStep : releaseWithReport;
   const report = { ...jobReport, jobKey: plan.once?.note };
   await send(client.request, { sessionId: session.id, claimId }, report, { timeoutMs }).catch(() => {});
+}
+
+/** Returns the variable that keeps a nested run under the same hold from ending this run's attempt. */
+export function monitoringEnvironment(plan: RunPlan, { hold }: HeldClaim): NodeJS.ProcessEnv {
+  if (plan.overdueAfterMs === undefined) return {};
+  return {
+    HOLDFAST_MONITORED: [...inherited("HOLDFAST_MONITORED"), hold.claimId].join(" "),
+  };
+}
+
+function inherited(variable: "HOLDFAST_CLAIMS" | "HOLDFAST_MONITORED"): readonly string[] {
+  return process.env[variable]?.split(" ") ?? [];
 }

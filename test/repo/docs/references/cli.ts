@@ -23,7 +23,8 @@ export const runVariables = {
   HOLDFAST_NOTE:
     "The lock's note at the time of the grant, or empty. A run for permits passes on the enclosing run's.",
   HOLDFAST_CLAIM: "The claim ID.",
-  HOLDFAST_CLAIMS: "The claim IDs of all enclosing runs, separated by spaces. Nested runs need it.",
+  HOLDFAST_CLAIMS: "All enclosing runs' claim IDs, space-separated, for nested runs.",
+  HOLDFAST_MONITORED: "Those with `--overdue-after`.",
   HOLDFAST_RUNS: "Random markers by which this run and enclosing runs recognize their processes.",
   HOLDFAST_SESSION: "The session ID. It is a secret: it can release the lock.",
   HOLDFAST_ENDPOINTS: "The configured nodes, followed by those that the run discovered.",
