@@ -13,7 +13,7 @@ export function metricsPage(): string {
   return page(
     "Metrics",
     "[Monitoring](../operations/monitoring.md) explains how to scrape and aggregate them. Counters start at 0 with the process; those of HTTP\n" +
-      "routes and campaigns are absent until their first event. No label contains an ID or a name that a client chose.",
+      "routes and campaigns are absent until their first event. Only the metrics of monitored jobs have a label that a client chose.",
     table(["Metric", "Type", "Labels", "Description"], rows),
   );
 }
