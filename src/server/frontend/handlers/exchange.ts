@@ -329,25 +329,26 @@ export class Exchange {
   /**
    * Like `read`, but always linearizable. Skips `render` if the client has disconnected. Because one
    * heartbeat round can confirm many reads at once, `render` may be queued, in which case it sees the state
-   * at the time it runs.
+   * at the time it runs. `onUnconfirmed` replaces the error response if this node is deposed or overloaded.
    */
-  readConfirmed(render: (view: View) => void): void {
+  readConfirmed(render: (view: View) => void, onUnconfirmed?: () => void): void {
     const { context, node } = this;
+    const redirect = onUnconfirmed ?? ((reply: NotLeading) => this.sendToLeader(reply));
     node.read((reply) => {
-      if (reply.kind === "not-leader") return this.guard(() => this.sendToLeader(reply));
+      if (reply.kind === "not-leader") return this.guard(() => redirect(reply));
       let confirmed: View | undefined = reply.view;
       const finishRead = (): void => {
         if (this.#isOver) return;
         const budgetProblem = this.request.part?.checkBudget();
         const notLeading = confirmed === undefined ? node.notLeading() : undefined;
         if (budgetProblem !== undefined) this.problem(budgetProblem);
-        else if (notLeading !== undefined) this.sendToLeader(notLeading);
+        else if (notLeading !== undefined) redirect(notLeading);
         else render(confirmed ?? node.leaderView() ?? node.staleView());
       };
       context.requestQueue.submit(this.requestClass, {
         owner: () => ownerOf(this.request.caller),
         handle: () => this.guard(finishRead),
-        reject: () => this.problem(tooManyRequests),
+        reject: () => (onUnconfirmed ? this.guard(onUnconfirmed) : this.problem(tooManyRequests)),
       });
       confirmed = undefined;
     });

@@ -119,6 +119,15 @@ describe("a leader that is deposed during the request", () => {
     expect(response.status).toBe(307);
   });
 
+  it("reports a queued claim's generated ID if it cannot confirm the end of the poll", async () => {
+    const acquire = { sessionId, lock: "a", waitMs: 300_000, pollMs: 1 };
+
+    const { status, body } = await send({ read: (reply) => reply(notLeader) }, "POST /v1/claims", acquire);
+
+    expect([status, body["state"]]).toEqual([202, "waiting"]);
+    expect((await send({}, `DELETE /v1/claims/${body["claimId"]}`, { sessionId })).status).toBe(200);
+  });
+
   it("does not report that it has ended a token's sessions", async () => {
     const { body } = await send({}, "PUT /v1/tokens/ci", { grants: [{ role: "acquire", names: "*" }] });
     await server.request(

@@ -223,22 +223,29 @@ function longPoll(
   { pollMs, respond, movedKeepsId }: LongPollOptions,
 ): void {
   const { node } = exchange;
+  const reportId = (view: View): void => {
+    const known = view.state.claims.get(id);
+    if (known?.state === "waiting") respond(known, view);
+    else exchange.sendUnapplied({ kind: "indeterminate" }, { claimId: id });
+  };
   const stop = node.watchClaim(id, (changed, view) =>
     exchange.guard(() => {
       if (changed !== undefined) return respond(changed, view);
-      const known = view.state.claims.get(id);
-      if (movedKeepsId && known?.state === "waiting") return respond(known, view);
+      if (movedKeepsId) return reportId(view);
       exchange.sendToLeader({ kind: "not-leader", leader: node.status().leader });
     }),
   );
   // A "still waiting" response must also be confirmed by a quorum. If the claim is granted before the
   // confirmation arrives, the grant is returned instead.
   const recheck = (): void =>
-    exchange.readConfirmed((view) => {
-      const still = view.state.claims.get(id);
-      if (still === undefined) exchange.problem(claimUnknown);
-      else respond(still, view);
-    });
+    exchange.readConfirmed(
+      (view) => {
+        const still = view.state.claims.get(id);
+        if (still === undefined) exchange.problem(claimUnknown);
+        else respond(still, view);
+      },
+      movedKeepsId ? () => reportId(node.staleView()) : undefined,
+    );
   const cancelTimer = pollMs === undefined ? undefined : exchange.context.host.after(pollMs, recheck);
   exchange.onEnd(() => {
     cancelTimer?.();
