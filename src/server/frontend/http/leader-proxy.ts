@@ -14,11 +14,12 @@ import type { RequestFrame } from "../../../api/schemas.ts";
 import { dispatch } from "../handlers/dispatch.ts";
 import type { Exchange, HttpContext } from "../handlers/exchange.ts";
 import type { HandlerRequest } from "../handlers/handler-request.ts";
-import { headersFor, type Problem, type ProblemFields } from "../handlers/render/problems.ts";
+import { badRequest, headersFor, type Problem, type ProblemFields } from "../handlers/render/problems.ts";
 import { authorize } from "../handlers/request/authorize.ts";
 import { sendBackupFrom } from "../handlers/routes/backup.ts";
 import { generateClaimId } from "../handlers/routes/claims.ts";
 import { upgradeRequired } from "../handlers/routes/connect.ts";
+import { generateSessionId } from "../handlers/routes/sessions.ts";
 import { type Forwarding, forwardedCaller } from "./forwarding.ts";
 
 interface ProxiedClient {
@@ -81,7 +82,7 @@ class ProxiedRequest {
   readonly #exchange: Exchange;
   readonly #incoming: HandlerRequest;
   readonly #deps: ProxiedRequestDeps;
-  /** Set if this node chose the claim ID, which the client then needs in order to retry. */
+  /** Set if this node chose the session or claim ID, which the client then needs in order to retry. */
   #generatedIds: ProblemFields | undefined;
 
   constructor(exchange: Exchange, incoming: HandlerRequest, deps: ProxiedRequestDeps) {
@@ -115,8 +116,9 @@ class ProxiedRequest {
     const route = routeOf(match.id);
     const { method } = route;
     const session = request.headers["holdfast-session"];
-    // A GET ignores a malformed session ID over HTTP, but not in a frame.
-    const hasSession = typeof session === "string" && (method !== "GET" || isSessionId(session));
+    // Over HTTP, a route that does not need the header ignores a malformed one. A frame would be rejected.
+    const needsSession = match.id !== "open-session" && route.body?.properties?.["sessionId"] !== undefined;
+    const hasSession = typeof session === "string" && (needsSession || isSessionId(session));
     const frame = { n: 1, method, path: target, ...(hasSession && { session }) };
     if (method !== "GET") return { ...frame, body: this.#bodyOf(elapsedMs) };
     const query = request.query as Readonly<Record<string, string>>;
@@ -129,7 +131,12 @@ class ProxiedRequest {
   /** In a frame, an acquire without `pollMs` would wait until it is decided. */
   #bodyOf(elapsedMs: number): Record<string, unknown> {
     const body = this.#incoming.request.body as Readonly<Record<string, unknown>>;
-    if (routeOf(this.#incoming.match.id).body?.properties?.["pollMs"] === undefined) return body;
+    const { id } = this.#incoming.match;
+    if (id === "open-session" && body?.["sessionId"] === undefined) {
+      this.#generatedIds = { sessionId: generateSessionId(this.#exchange) };
+      return { ...body, ...this.#generatedIds };
+    }
+    if (routeOf(id).body?.properties?.["pollMs"] === undefined) return body;
     const { pollMs = pollMsMax, claimId } = body ?? {};
     if (claimId === undefined) this.#generatedIds = { claimId: generateClaimId(this.#exchange) };
     return { ...body, ...this.#generatedIds, pollMs: Math.max(0, Number(pollMs) - elapsedMs) };
@@ -160,7 +167,7 @@ class ProxiedRequest {
     exchange.onEnd(() => exchange.context.isClosing || forwarder.end());
     if (isWrite) exchange.beginWrite(this.#generatedIds);
     forwarder.take({
-      text: JSON.stringify(frame),
+      text: encodeFrame(frame),
       requests: [{ requestClass: exchange.requestClass, request: frame }],
     });
   }
@@ -173,13 +180,23 @@ class ProxiedRequest {
     if (stalenessMs !== undefined) exchange.setHeader("holdfast-staleness-ms", String(stalenessMs));
     if (status >= 400 && isErrorCode(body.code))
       for (const [name, value] of Object.entries(headersFor(body.code))) exchange.setHeader(name, value);
-    exchange.relay(status, JSON.stringify(body));
+    // The leader does not know that this node chose the ID, so its errors omit it.
+    exchange.relay(status, JSON.stringify(status === 503 ? { ...body, ...this.#generatedIds } : body));
   }
 
   #unknownOutcome(): Problem {
     const detail =
       "The connection to the leader was lost mid-request, so the outcome is unknown. Retry the request.";
     return { code: "indeterminate", detail, ...(this.#generatedIds && { fields: this.#generatedIds }) };
+  }
+}
+
+/** The body may not have been validated, and `JSON.parse` accepts deeper nesting than `JSON.stringify`. */
+function encodeFrame(frame: RequestFrame): string {
+  try {
+    return JSON.stringify(frame);
+  } catch {
+    throw badRequest("The request body is nested too deeply.");
   }
 }
 

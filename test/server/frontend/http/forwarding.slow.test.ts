@@ -360,6 +360,37 @@ describe("a client that cannot follow a redirect", () => {
     expect(state.claims.get(String(body["claimId"]))?.state).toBe("waiting");
   });
 
+  it("learns the generated session ID if the response to its proxied open is lost", async () => {
+    unreachable.add("b");
+    const pending = nodes.b.request("POST", "/v1/sessions", {});
+    await until(() => dropped.includes("sessionRef"));
+
+    nodes.b.server.handlePeerDisconnect("a");
+
+    const { code, sessionId } = (await pending).body;
+    const retried = await nodes.a.request("POST", "/v1/sessions", { sessionId });
+    expect([code, retried.status]).toEqual(["indeterminate", 200]);
+  });
+
+  it("may send a malformed Holdfast-Session only to proxied routes that ignore it", async () => {
+    const sessionId = await nodes.a.openSession();
+    const post = async (path: string, body: object) =>
+      (await nodes.b.request("POST", path, body, { "holdfast-session": "" })).status;
+
+    expect(await post("/v1/sessions", {})).toBe(201);
+    expect(await post(`/v1/sessions/${sessionId}:keepalive`, {})).toBe(200);
+    expect(await post("/v1/claims", { sessionId, lock: "x" })).toBe(422);
+  });
+
+  it("causes no internal error with a deeply nested proxied body", async () => {
+    const batch = `{"operations":[{"op":${"[".repeat(50_000)}${"]".repeat(50_000)}}]}`;
+
+    const { status } = await nodes.b.request("POST", "/v1/batch", batch);
+
+    // The depth limit depends on the runtime. Below it, the leader rejects only the operation.
+    expect([400, 200]).toContain(status);
+  });
+
   it("is served locally if the follower becomes the leader while the request waits for one", async () => {
     await openEverywhere("session-of-a-holder");
     unreachable.add("a");
@@ -383,6 +414,17 @@ describe("a client that cannot follow a redirect", () => {
     const response = await nodes.b.request("POST", "/v1/claims", { sessionId, lock: "x", ...ids });
 
     expect(response).toMatchObject({ status: 503, body: { code } });
+  });
+
+  it("learns the generated claim ID if the leader reports an unknown outcome", async () => {
+    const sessionId = await nodes.a.openSession();
+    const propose = vi.spyOn(nodes.a.node, "propose");
+    propose.mockImplementation((_, reply) => reply({ kind: "indeterminate" }));
+
+    const { body } = await nodes.b.request("POST", "/v1/claims", { sessionId, lock: "x" });
+
+    expect(body["code"]).toBe("indeterminate");
+    expect(propose.mock.calls[0]?.[0]).toMatchObject({ claimId: body["claimId"] });
   });
 
   it("learns when to retry if the leader is overloaded", async () => {

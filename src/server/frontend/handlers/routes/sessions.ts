@@ -37,7 +37,7 @@ export function openSession(exchange: Exchange): void {
   if (settings === undefined) return;
   const label = body.label ?? "";
   if (!isWellFormed(label)) throw invalid("/label", "must be well-formed Unicode");
-  const requestedId = body.sessionId ?? exchange.context.host.randomHex(16);
+  const requestedId = body.sessionId ?? generateSessionId(exchange);
   const { version } = exchange.node.staleView().state;
   if (isNamedSessionId(requestedId) && version < namesVersion)
     throw new ProblemError(olderMembers("a named holder's session requires"));
@@ -76,6 +76,10 @@ export function openSession(exchange: Exchange): void {
     } else exchange.problem(problemForOutcome(outcome, view));
   };
   exchange.write(proposal, onApplied, { generatedIds: { sessionId: requestedId } });
+}
+
+export function generateSessionId({ context }: Exchange): string {
+  return context.host.randomHex(16);
 }
 
 export function keepAlive(exchange: Exchange): void {
