@@ -12,7 +12,6 @@ import com.example.holdfast.LeaderLatch;
 import com.example.holdfast.LockEvent;
 import com.example.holdfast.LockRequest;
 import com.example.holdfast.NotAcquiredException;
-import com.example.holdfast.Resource;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.List;
@@ -109,24 +108,17 @@ public final class AsyncTest extends WithCluster {
   }
 
   @Test
-  public void anUnreachableGrantIsReleasedOnlyIfTheApplicationNeverReceivedIt() throws Exception {
-    List<String> names = List.of(uniqueName(), uniqueName(), uniqueName());
-    client.acquireAsync(LockRequest.of(names.get(0))).get(1, TimeUnit.HOURS);
-    Hold blocker = watched.acquire(LockRequest.of(Resource.lock(names.get(1)), Resource.lock(names.get(2))));
-    expectThrows(
-        TimeoutException.class, () -> client.acquireAsync(LockRequest.of(names.get(1))).get(1, TimeUnit.NANOSECONDS));
-    CompletableFuture.completedFuture(LockRequest.of(names.get(2)))
-        .thenCompose(client::acquireAsync).thenAccept(Hold::close).cancel(false);
-    client.acquire(uniqueName()).close();
+  public void aGrantStaysHeldAlthoughTheApplicationKeepsNoReferenceToIt() throws Exception {
+    String name = uniqueName();
+    Hold blocker = watched.acquire(name);
+    CompletableFuture<Void> granted =
+        CompletableFuture.completedFuture(LockRequest.of(name)).thenCompose(client::acquireAsync).thenRun(() -> {});
     blocker.close();
-    for (String name : names.subList(1, 3)) {
-      Checks.until(() -> !client.holders(name).isEmpty());
-    }
-    Checks.until(() -> {
+    granted.get();
+    for (int round = 0; round < 3; round++) {
       System.gc();
-      return client.holders(names.get(1)).isEmpty() && client.holders(names.get(2)).isEmpty();
-    });
-    expect(1, client.holders(names.get(0)).size());
+      expect(false, watched.getLock(name).tryLock(500, TimeUnit.MILLISECONDS));
+    }
   }
 
   @Test

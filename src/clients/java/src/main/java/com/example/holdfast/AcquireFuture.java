@@ -1,10 +1,6 @@
 package com.example.holdfast;
 
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.ExecutionException;
-import java.util.concurrent.TimeUnit;
-import java.util.concurrent.TimeoutException;
-import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.BooleanSupplier;
 
@@ -14,11 +10,6 @@ import java.util.function.BooleanSupplier;
  * unless its work has started.
  */
 final class AcquireFuture<T> extends CompletableFuture<T> {
-  /** A wait for the result may have ended early, or it is relayed to a stage whose end this class cannot see. */
-  volatile boolean mayBeUnread;
-  /** The application has received the result, or has attached a function that will. */
-  final AtomicBoolean isRead = new AtomicBoolean();
-
   private final AcquireFuture<?> root;
   private final AtomicReference<State> state = new AtomicReference<>(State.PENDING);
 
@@ -47,50 +38,9 @@ final class AcquireFuture<T> extends CompletableFuture<T> {
     return state.compareAndSet(State.PENDING, State.WORKING);
   }
 
-  /** Runs an action of the client upon completion. Call it before the application has the future. */
-  void observe(Threads threads, Runnable action) {
-    threads.when(this, value -> action.run());
-    isRead.set(false);
-  }
-
   @Override
   public <U> CompletableFuture<U> newIncompleteFuture() {
-    isRead.set(true);
     return new AcquireFuture<>(root);
-  }
-
-  /** {@code thenCompose} calls this on the stage that its function returns. */
-  @Override
-  public CompletableFuture<T> toCompletableFuture() {
-    mayBeUnread = true;
-    return this;
-  }
-
-  @Override
-  public T get() throws InterruptedException, ExecutionException {
-    mayBeUnread = true;
-    return read(super.get());
-  }
-
-  @Override
-  public T get(long timeout, TimeUnit unit) throws InterruptedException, ExecutionException, TimeoutException {
-    mayBeUnread = true;
-    return read(super.get(timeout, unit));
-  }
-
-  @Override
-  public T join() {
-    return read(super.join());
-  }
-
-  @Override
-  public T getNow(T valueIfAbsent) {
-    return isDone() ? join() : valueIfAbsent;
-  }
-
-  private T read(T value) {
-    isRead.set(true);
-    return value;
   }
 
   @Override

@@ -79,7 +79,7 @@ final class Acquirer {
     try {
       start(call, entry);
       threads.recovery.add(caller);
-      future.observe(threads, () -> {
+      threads.when(future, hold -> {
         threads.recovery.remove(caller);
         if (!call.result.isDone()) {
           threads.execute(call::cancel);
@@ -139,8 +139,6 @@ final class Acquirer {
         } finally {
           entry.end();
         }
-      } else if (future.mayBeUnread) {
-        hold.releaseIfUnreachable(future.isRead);
       }
     } catch (HoldfastException e) {
       entry.end();

@@ -1,13 +1,9 @@
 package com.example.holdfast;
 
-import java.lang.System.Logger.Level;
-import java.lang.ref.WeakReference;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.atomic.AtomicBoolean;
-import java.util.function.BooleanSupplier;
 import java.util.stream.Collectors;
 
 /**
@@ -26,8 +22,6 @@ public final class Hold implements AutoCloseable {
   private final Events events;
   private final Cluster cluster;
   private final LossNotifier notifier;
-  /** The application has called a method of this hold, and so has received it. */
-  private final AtomicBoolean isUsed = new AtomicBoolean();
   /** While set, losing that hold loses this one. See {@link Once}. */
   private volatile Hold guard;
 
@@ -55,7 +49,7 @@ public final class Hold implements AutoCloseable {
    * @return the token
    */
   public long fence() {
-    return grant().number("fence");
+    return claim.grant.number("fence");
   }
 
   /**
@@ -65,7 +59,7 @@ public final class Hold implements AutoCloseable {
    * @return the sequencer of the first resource
    */
   public String sequencer() {
-    return request.resources.get(0).viewIn(grant()).string("sequencer");
+    return request.resources.get(0).viewIn(claim.grant).string("sequencer");
   }
 
   /**
@@ -74,7 +68,7 @@ public final class Hold implements AutoCloseable {
    * @return the sequencers by name
    */
   public Map<String, String> sequencers() {
-    return sequencersIn(grant());
+    return sequencersIn(claim.grant);
   }
 
   /**
@@ -93,7 +87,7 @@ public final class Hold implements AutoCloseable {
    */
   public List<Integer> slots() {
     return request.resources.stream()
-        .flatMap(resource -> resource.viewIn(grant()).list("slots").stream())
+        .flatMap(resource -> resource.viewIn(claim.grant).list("slots").stream())
         .map(slot -> (int) slot.number())
         .collect(Collectors.toUnmodifiableList());
   }
@@ -114,7 +108,6 @@ public final class Hold implements AutoCloseable {
    * @return the note, or an empty string
    */
   public String note(String lock) {
-    isUsed.set(true);
     return notes.get(Names.normalize(lock));
   }
 
@@ -167,7 +160,6 @@ public final class Hold implements AutoCloseable {
    * @return a future that completes with the loss, or is canceled when a valid hold is closed
    */
   public CompletableFuture<LockLostException> lost() {
-    isUsed.set(true);
     return notifier.lost;
   }
 
@@ -178,7 +170,6 @@ public final class Hold implements AutoCloseable {
    * @return the revocation, or an empty value if there is none
    */
   public Optional<Revocation> revocation() {
-    isUsed.set(true);
     return Optional.ofNullable(claim.revocation);
   }
 
@@ -244,7 +235,7 @@ public final class Hold implements AutoCloseable {
   }
 
   String claimId() {
-    return grant().string("claimId");
+    return claim.grant.string("claimId");
   }
 
   /** Returns the loss in place of the exception if its interrupt has ended the work, and otherwise null. */
@@ -255,40 +246,6 @@ public final class Hold implements AutoCloseable {
     LockLostException thrown = loss().copy();
     thrown.addSuppressed(interrupt);
     return thrown;
-  }
-
-  /**
-   * Releases this hold if it is garbage-collected before the application has read or used it. An application that has
-   * received a hold may keep the lock without keeping the object.
-   */
-  void releaseIfUnreachable(AtomicBoolean isRead) {
-    if (isRead.get()) {
-      return;
-    }
-    WeakReference<Hold> reference = new WeakReference<>(this);
-    Hold twin = new Hold(claim, request, events, entry, notifier);
-    AtomicBoolean isOriginalUsed = isUsed;
-    cluster.threads.execute(() -> twin.watch(reference, () -> isRead.get() || isOriginalUsed.get()));
-  }
-
-  private void watch(WeakReference<Hold> original, BooleanSupplier isReceived) {
-    claim.session.scope.after(1_000, () -> {
-      boolean isCollected = original.get() == null;
-      if (isReceived.getAsBoolean() || claim.ended.isDone()) {
-        return;
-      } else if (!isCollected) {
-        watch(original, isReceived);
-        return;
-      }
-      cluster.threads.callBack(() -> {
-        Threads.log(Level.WARNING, "Releasing lock \"" + request + "\", whose future was abandoned", null);
-        try {
-          close();
-        } catch (LockLostException e) {
-          // No work ran under it.
-        }
-      });
-    });
   }
 
   /** The argument may be null. */
@@ -325,18 +282,12 @@ public final class Hold implements AutoCloseable {
   }
 
   LockLostException loss() {
-    isUsed.set(true);
     Hold other = guard;
     LockLostException guardLoss = other == null ? null : other.loss();
     if (guardLoss != null) {
       claim.ended.complete(guardLoss);
     }
     return claim.loss();
-  }
-
-  private Json grant() {
-    isUsed.set(true);
-    return claim.grant;
   }
 
   /** Returns null if a node has confirmed the release. */

@@ -87,8 +87,8 @@ public final class Holdfast implements AutoCloseable {
    * with {@link CompletableFuture#orTimeout}, leaves the queue and releases any late grant. Dependent actions may
    * block. A stage that ends just after the grant may still skip its function, so prefer {@link #withLockAsync}.
    *
-   * <p>The client cannot see a timeout of {@code get}, or of a pipeline that calls this inside {@code thenCompose}. It
-   * releases such a grant only when the hold is garbage-collected without having been used.
+   * <p>The client cannot see a timeout of {@code get}, or of a pipeline that calls this inside {@code thenCompose}.
+   * Cancel this future then, or its grant stays held until the client is closed.
    *
    * @param request what to acquire
    * @return the future hold, which the caller must close

@@ -2,10 +2,7 @@ package com.example.holdfast;
 
 import java.util.concurrent.CompletableFuture;
 
-/**
- * Tells a holder about its loss. It does not refer to the {@link Hold}, so that the client can see when one becomes
- * unreachable. Takes part in a recovery until the holder has been notified, or has closed the hold.
- */
+/** Tells a holder about its loss. Takes part in a recovery until the holder is notified, or has closed the hold. */
 final class LossNotifier implements Recovery.Participant {
   final CompletableFuture<LockLostException> lost = new CompletableFuture<>();
   final Interrupter interrupter = new Interrupter();
