@@ -43,10 +43,10 @@ from ._hold import Hold, enclosing_blocks, registry
 from ._lock import Lock
 from ._nodes import Nodes
 from ._once import Job, OnceResult
-from ._owners import Caller
+from ._owners import Caller, current_caller
 from ._runtime import Lifecycle, Runtime, closed_error
 from ._session import Session
-from ._shutdown import holds_in_use, stop_waits_and_terms, wait_until
+from ._shutdown import holds_in_use, is_needed_by_work, stop_waits_and_terms, wait_until
 
 T = TypeVar("T")
 
@@ -266,11 +266,19 @@ class Holdfast:
         """Releases everything that the named holder has, in any process. Raises LockLost after a loss."""
         if self._name is None:
             raise HoldfastError("invalid", "release_all() needs a named holder (as_). Use close() instead.")
-        self._runtime.get().release_session()
-        path = f"/v1/sessions/{named_session_id(self._name)}"
+        runtime, call = self._runtime.get(), object()
+        runtime.releasing[call] = current_caller()  # A shutdown waits for it.
+        try:
+            runtime.release_session()
+            self._close_named(self._name)
+        finally:
+            runtime.releasing.pop(call, None)
+
+    def _close_named(self, holder: str) -> None:
+        path = f"/v1/sessions/{named_session_id(holder)}"
         status, view = self._nodes.request("GET", path)
         session = view["ended"] if status == 410 else view
-        loss = rejection_error(view, self._name) if status == 410 and session.get("lostHolds") else None
+        loss = rejection_error(view, holder) if status == 410 and session.get("lostHolds") else None
         if status == 200 and session.get("ended"):
             loss = lost_earlier_error(
                 [name for each in session["ended"] for name in each.get("names", [])], view
@@ -291,7 +299,8 @@ class Holdfast:
 
         Waits and campaigns end, `lost` is set on leaders' terms, and new calls are rejected unless they are
         inside a `with` block. All other holds stay valid. Returns True once they are released. It does not
-        wait for the calling thread's own holds; the client then closes after their release.
+        wait for the calling thread's own holds; the client then closes after their release. If other
+        work needs one of those locks, it returns False and continues in the background.
 
         Returns False after `timeout`, or on `close`. At the deadline, the remaining holds are marked as lost,
         and the session is left to expire.
@@ -312,6 +321,9 @@ class Holdfast:
         deadline = math.inf if limit is None else time.monotonic() + limit
         own = [hold for hold in holds_in_use(lifecycle) if hold._caller and is_own(hold._caller)]
         own += enclosing_blocks(lifecycle)
+        # A signal handler may have interrupted a release, which continues only after it returns.
+        runtimes = self._runtime.get(), self._guard_runtime.get()
+        is_releasing = any(is_own(caller) for each in runtimes for caller in list(each.releasing.values()))
         for hold in own:
             hold._is_closing = True
         lifecycle.draining.set()
@@ -329,8 +341,9 @@ class Holdfast:
         def wait() -> bool:
             if is_held_by_caller(registry.mutex) or self._runtime.get().is_locked_by_caller():
                 return False  # A signal handler has interrupted code that the other holders need.
-            if own:
-                return wait_until(is_last, deadline) and not lifecycle.is_aborted
+            if own or is_releasing:
+                wait_until(lambda: is_last() or is_needed_by_work(own, holds_in_use(lifecycle)), deadline)
+                return is_last() and not lifecycle.is_aborted
             if drain is None:
                 self._drain(deadline)
             else:

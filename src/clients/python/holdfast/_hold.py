@@ -20,7 +20,7 @@ from ._concurrency import AwaitableEvent
 from ._errors import Json, expect_success, lost_error
 from ._events import Hooks, LockEvent, emit
 from ._fork import PerProcess, detect_fork
-from ._outcomes import CLOSED, outcome_of
+from ._outcomes import CLOSED, CleanExit, SignalExit, outcome_of
 from ._owners import Caller, Owner, Registry, current_caller, identify
 from ._pairing import Pair, PairedExit, pair_for
 from ._runtime import Lifecycle, Runtime
@@ -301,9 +301,11 @@ class Hold:
         """Returns what the end of the hold's outermost `with` block reports, if anything."""
         if self._state.is_guard or error_type is GeneratorExit:
             return None
+        if error_type is CleanExit and self._job_key is not None:
+            error_type = SystemExit  # The job was not recorded, and will run again.
         outcome = outcome_of(self._is_skipped, error_type, self._loss())
         if self._state.target.is_campaign:
-            is_asked = self.lost.is_set() or error_type is asyncio.CancelledError
+            is_asked = self.lost.is_set() or error_type in (asyncio.CancelledError, SignalExit)
             return outcome if outcome["outcome"] == "failed" and not is_asked else None
         return outcome if self._job_key is None else {**outcome, "jobKey": self._job_key}
 
@@ -316,7 +318,7 @@ class Hold:
             self._is_left, loss, self._why = True, self._why, self._why or _RELEASED
         self._state.last = self
         runtime, claim, outcome = self._state.runtime.get(), self._grant.claim, self._outcome
-        runtime.releasing.add(self)
+        runtime.releasing[self] = current_caller()
         is_plain = outcome == {"outcome": "succeeded"} and self._state.target.overdue_after_ms is None
         # No release is sent for a named holder's lock, or after the client has been closed.
         is_reported_apart = not claim.is_own or (loss == CLOSED and self._session.name is None)
@@ -430,7 +432,7 @@ class Release:
                 hold._session.report(hold._claim, self._outcome)
             response = hold._session.release(hold._claim, timeout) if self._is_needed else None
         finally:
-            runtime.releasing.discard(hold)
+            runtime.releasing.pop(hold, None)
             runtime.reporting.discard(hold)
         if response is None:
             runtime.finish_closing()

@@ -15,6 +15,10 @@ class CleanExit(SystemExit):
     """Stands for `sys.exit(0)`, which is not a failure."""
 
 
+class SignalExit(SystemExit):
+    """Stands for `sys.exit(0)` in a signal handler, which leaves the interrupted work unfinished."""
+
+
 def outcome_of(is_skipped: bool, error_type: object, loss: str | None) -> Json:
     if is_skipped:
         return {"outcome": "skipped"}

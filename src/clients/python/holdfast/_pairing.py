@@ -13,7 +13,8 @@ import threading
 import types
 from typing import Any, Callable
 
-from ._outcomes import CleanExit
+from ._outcomes import CleanExit, SignalExit
+from ._signals import is_from_handler
 
 _lookup = threading.local()  # `last` is this thread's latest lookup of `__exit__` or `__aexit__`.
 
@@ -38,8 +39,9 @@ class PairedExit:
 
         def leave(manager: object, error_type: object, error: object = None, *_: object) -> Any:
             _lookup.last = None  # Do not keep the frame of an explicit call alive.
-            is_clean = isinstance(error, SystemExit) and error.code in (None, 0)
-            return self._method(manager, pair.hold, CleanExit if is_clean else error_type)
+            if isinstance(error, SystemExit) and error.code in (None, 0):
+                error_type = SignalExit if is_from_handler(error) else CleanExit
+            return self._method(manager, pair.hold, error_type)
 
         return leave if instance is None else types.MethodType(leave, instance)
 

@@ -32,7 +32,7 @@ class Runtime:
         self.notifier = Workers(1)  # Reports losses, which happen just when the workers are stuck.
         self.blocks: dict[object, Caller] = {}  # The holds that a `with` block is using.
         self.overdue: set[object] = set()  # The holds that have outlasted a shutdown's deadline.
-        self.releasing: set[object] = set()  # The holds whose release is in flight.
+        self.releasing: dict[object, Caller] = {}  # The releases that are in flight.
         self.reporting: set[object] = set()  # The holds that report an outcome before the session is closed.
         self._nodes, self._fields, self._name, self._closed = nodes, fields, name, lifecycle.closed
         self._mutex = threading.RLock()  # A signal handler may call `close`.

@@ -8,6 +8,7 @@ from __future__ import annotations
 import time
 from typing import Callable
 
+from ._arguments import trim
 from ._hold import Hold, registry
 from ._runtime import Lifecycle
 
@@ -34,6 +35,13 @@ def stop_waits_and_terms(holds: list[Hold]) -> None:
         elif hold._state.target.is_campaign and not hold.lost.is_set():
             hold._is_asked_to_stop = True
             hold.lost.set()
+
+
+def is_needed_by_work(own: list[Hold], holds: list[Hold]) -> bool:
+    """Returns true if a running block is acquiring a lock or semaphore that one of `own` holds."""
+    names = {trim(name) for hold in own if hold.fence for name in hold._state.target.names}
+    nested = [hold for hold in holds if any(each._blocks > 0 for each in hold._enclosing)]
+    return any(trim(name) in names for hold in nested for name in hold._state.target.names)
 
 
 def wait_until(condition: Callable[[], bool], deadline: float) -> bool:

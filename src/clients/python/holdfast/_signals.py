@@ -8,6 +8,11 @@ from __future__ import annotations
 
 
 def reraise_if_from_handler(error: BaseException) -> None:
+    if is_from_handler(error):
+        raise error
+
+
+def is_from_handler(error: BaseException) -> bool:
     """A handler is the only function that receives its caller's frame from the interpreter."""
     entry = error.__traceback__
     while entry is not None and entry.tb_next is not None:
@@ -16,4 +21,5 @@ def reraise_if_from_handler(error: BaseException) -> None:
             continue
         for value in list(entry.tb_frame.f_locals.values()):
             if value is caller or (type(value) is tuple and len(value) >= 2 and value[-1] is caller):
-                raise error
+                return True
+    return False

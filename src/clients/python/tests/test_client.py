@@ -778,6 +778,62 @@ def test_monitoring():
             h.lock(name, shared=shared, overdue_after=60)
 
 
+def test_unfinished_exit():
+    """reports no success for a signal handler's sys.exit(0), or for one that leaves a job unrecorded"""
+    until(lambda: other._nodes.request("DELETE", "/v1/jobs/none")[0] == 200)
+    signal.signal(signal.SIGTERM, lambda *_: sys.exit(0))
+    with raises(SystemExit), h.lock(A, overdue_after=60):
+        signal.raise_signal(signal.SIGTERM)
+    with raises(SystemExit):
+        h.once(B, "key", lambda _: sys.exit(0), overdue_after=60)
+    jobs = other._nodes.request("GET", f"/v1/jobs?prefix={PREFIX}")[1]["items"]
+    assert [job["lastOutcome"] for job in jobs] == ["failed", "failed"], jobs
+
+
+def test_shutdown_under_a_needed_lock():
+    """returns from a shutdown if other work waits for the caller's lock, so that both can finish"""
+
+    def work():
+        with h.lock(B), h.lock(A):
+            pass
+
+    with h.lock(A):
+        working = spawn(work)
+        wait_for_queue(A)
+        assert not h.shutdown()
+    working.result()
+    assert h.shutdown()
+
+
+def test_shutdown_with_release_all():
+    """does not finish a shutdown while release_all is in flight"""
+    named = Holdfast(as_=A)
+    named.lock(A).acquire()
+    state = spawn(lambda: named.shutdown(None) and view(A)["state"])
+    named._lifecycle.draining.wait()
+    request = named._nodes.request
+    named._nodes.request = lambda *args, **options: time.sleep(0.2) or request(*args, **options)
+    logging.disable()
+    named.release_all()
+    assert state.result() == "free"
+
+
+def test_signal_during_release():
+    """returns from a signal handler's shutdown to the release that it has interrupted"""
+    request, seen = h._nodes.request, []
+    signal.signal(signal.SIGTERM, lambda *_: seen.extend([h.shutdown(), h._lifecycle.closed.is_set()]))
+
+    def interrupted(method, path, *args, **options):
+        if method == "DELETE" and threading.current_thread() is threading.main_thread() and not seen:
+            signal.raise_signal(signal.SIGTERM)
+        return request(method, path, *args, **options)
+
+    with h.lock(A):
+        h._nodes.request = interrupted
+    assert seen == [True, False], seen
+    assert h.shutdown()
+
+
 if __name__ == "__main__":
     scenario = globals()[sys.argv[1]]
     asyncio.run(scenario()) if inspect.iscoroutinefunction(scenario) else scenario()
