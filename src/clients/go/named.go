@@ -34,6 +34,8 @@ func (c *Client) ReleaseAll(ctx context.Context) error {
 	if !c.isNamed() {
 		return invalid("ReleaseAll requires Options.As.")
 	}
+	c.drain.add(1) // Ending the locks below would otherwise finish a shutdown, which cancels the requests.
+	defer c.drain.add(-1)
 	ctx, stop := joined(ctx, c.ctx)
 	defer stop()
 	select {

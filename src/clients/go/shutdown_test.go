@@ -42,6 +42,19 @@ func TestShutdownEndsWatchesAndIgnoresLostLocks(t *testing.T) {
 	check(t, client.Health(open.Context(background)), open.Unlock(), <-result)
 }
 
+func TestShutdownWaitsForReleaseAll(t *testing.T) {
+	t.Parallel()
+	client := newClient(t, Options{As: t.Name()})
+	mustLock(t, client, t.Name())
+	result := make(chan error)
+	go func() { result <- client.Shutdown(background) }()
+	<-client.drain.ctx.Done()
+	check(t, client.ReleaseAll(background), <-result)
+	if state := look(t, t.Name()).State; state != "free" {
+		t.Error(state)
+	}
+}
+
 func TestMaxWaitLimitsOnlyTheWait(t *testing.T) {
 	t.Parallel()
 	client := newClient(t, Options{})

@@ -2,10 +2,12 @@
  * Tracks a client's acquiring calls, each from its start until its hold is released. `shutdown` waits for all
  * of them, and `close` for those whose callback is running.
  */
+import { trimName } from "../../base/trim-name.ts";
 import { Interrupt } from "./abort.ts";
 import { ClosedError } from "./errors.ts";
 import type { Hold } from "./hold.ts";
 import type { ClientHost } from "./host.ts";
+import { namesIn, type RequestedResources } from "./resources.ts";
 
 export interface ClientCall {
   /** The calls whose callbacks made this call, outermost first. Cleared at the end, to free them. */
@@ -13,6 +15,8 @@ export interface ClientCall {
   /** Ends the wait. */
   readonly interrupt: Interrupt;
   owner: ClientOwner | undefined;
+  /** What the call acquires. Undefined for `releaseAll`, which a shutdown never interrupts. */
+  readonly wanted: RequestedResources | undefined;
   /** Undefined until the grant. */
   hold: Hold | undefined;
   /** The unreleased holds that the callback has acquired without a callback of their own. */
@@ -48,8 +52,18 @@ export class Calls {
     return false;
   }
 
-  begin(enclosing: readonly ClientCall[]): ClientCall {
+  /** Returns true if some call is acquiring a lock or semaphore that this call's callback holds. */
+  isNeeded({ hold, openHolds = new Set() }: ClientCall): boolean {
+    const held = [hold, ...openHolds].flatMap((each) => each?.names ?? []);
+    const isHeld = (name: unknown): boolean => typeof name === "string" && held.includes(trimName(name));
+    return this.some(
+      ({ hold, wanted }) => hold === undefined && wanted !== undefined && namesIn(wanted).some(isHeld),
+    );
+  }
+
+  begin(enclosing: readonly ClientCall[], wanted?: RequestedResources): ClientCall {
     const call = {
+      wanted,
       enclosing,
       interrupt: new Interrupt(),
       owner: undefined,
@@ -59,6 +73,7 @@ export class Calls {
       isClosing: false,
     };
     this.#calls.add(call);
+    this.notify();
     return call;
   }
 
@@ -84,7 +99,8 @@ export class Calls {
 
   #interruptWaits(): void {
     for (const call of this.#calls) {
-      if (call.hold !== undefined || call.enclosing.some(({ isRunning }) => isRunning)) continue;
+      if (call.wanted === undefined || call.hold !== undefined) continue;
+      if (call.enclosing.some(({ isRunning }) => isRunning)) continue;
       this.#calls.delete(call);
       call.interrupt.trigger(new ClosedError("the client is closed"));
     }

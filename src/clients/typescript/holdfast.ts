@@ -9,7 +9,7 @@ import { setMaxListeners } from "node:events";
 import { endpointOf, localEndpoints, nodeUrl } from "../../api/endpoints.ts";
 import { encodeLockName, lockNameErrorOf } from "../../api/names.ts";
 import type { ChangesView, ChangeView, ClusterView, LockView } from "../../api/types.ts";
-import { sleep } from "./abort.ts";
+import { sleep, untilAborted } from "./abort.ts";
 import { acquire, holdOf, waitMsMaxIn } from "./acquire.ts";
 import type { AcquireContext } from "./acquire-request.ts";
 import type { ApiRequest, ApiResponse } from "./attempt.ts";
@@ -177,7 +177,8 @@ export interface Holdfast {
    * Drains the client and then closes it: `process.once("SIGTERM", () => holdfast.shutdown())`. Waits and
    * campaigns end, leader terms are signaled, and new calls are rejected unless a running callback makes them.
    * All other holds stay valid. Resolves with true when the last one has been released. Inside a callback, it
-   * does not wait for that callback.
+   * does not wait for that callback. If other work needs that callback's lock, it resolves with false and
+   * continues in the background.
    *
    * Resolves with false after `timeoutMs`, or on `close`. At the deadline, the remaining holds are signaled and
    * the session is left to expire.
@@ -309,6 +310,12 @@ class Client implements Holdfast {
     });
   }
 
+  /** Like `#get`, but ends when a shutdown begins, unless a running callback encloses it. */
+  #watch(path: string, limits: Pick<ApiRequest, "pollMs" | "signal">): Promise<ApiResponse> {
+    const isNested = this.#nesting.enclosing().length > 0;
+    return untilAborted(this.#get(path, limits), isNested ? undefined : this.#draining.signal);
+  }
+
   // ---- the session ----------------------------------------------------------------------------------------
 
   /** Returns the live session, opening one if necessary. Concurrent callers share the same session. */
@@ -362,10 +369,10 @@ class Client implements Holdfast {
 
   // ---- acquiring and holding ------------------------------------------------------------------------------
 
-  #begin(): ClientCall {
+  #begin(wanted: RequestedResources): ClientCall {
     const enclosing = this.#nesting.enclosing();
     this.#checkOpen(enclosing);
-    return this.#calls.begin(enclosing);
+    return this.#calls.begin(enclosing, wanted);
   }
 
   /** Acquires the call's hold. If that fails, the call has ended. */
@@ -450,7 +457,7 @@ class Client implements Holdfast {
 
   /** Acquires a hold that the caller must release. */
   async #acquireOpen(wanted: RequestedResources, options: AnyOptions): Promise<Lock> {
-    const call = this.#begin();
+    const call = this.#begin(wanted);
     const hold = await this.#acquire(call, wanted, options, "open");
     const callback = call.enclosing.at(-1);
     if (callback !== undefined) callback.openHolds = (callback.openHolds ?? new Set()).add(hold);
@@ -499,7 +506,7 @@ class Client implements Holdfast {
     work: HoldWork<T>,
     form: Form,
   ): Promise<T> {
-    const call = this.#begin();
+    const call = this.#begin(wanted);
     const hold = await this.#acquire(call, wanted, options, form);
     let result: T;
     try {
@@ -646,10 +653,10 @@ class Client implements Holdfast {
         this.#with(requestedResources(name, options.mode), options, work, "campaign"),
       getLock: async (name, signal) => {
         const path = `/v1/locks/${encodeURIComponent(name)}`;
-        return expectView<LockView>(await this.#get(path, { signal }));
+        return expectView<LockView>(await this.#watch(path, { signal }));
       },
       change: async (name, since, signal) => {
-        const get = (path: string, pollMs: number) => this.#get(path, { pollMs, signal });
+        const get = (path: string, pollMs: number) => this.#watch(path, { pollMs, signal });
         const response = await pollChanges(get, `name=${encodeURIComponent(name)}`, since);
         return viewOf<ChangesView>(response)?.revision;
       },
@@ -681,7 +688,7 @@ class Client implements Holdfast {
       prefix: normalizeName(prefix),
       since: options.since,
       signal,
-      get: (path, pollMs) => this.#get(path, { pollMs, signal }),
+      get: (path, pollMs) => this.#watch(path, { pollMs, signal }),
       failed: (error) => {
         if (!(error instanceof HoldfastError) || !error.retryable) throw error;
         warnOnce(`failed to watch changes, retrying: ${error.message}`);
@@ -694,7 +701,12 @@ class Client implements Holdfast {
   async releaseAll(): Promise<void> {
     const { as } = this.#options;
     if (as === undefined) throw new TypeError("releaseAll: requires the `as` option of createHoldfast");
-    this.#checkOpen();
+    if (this.#closing !== undefined) throw new ClosedError("the client is closed");
+    const call = this.#calls.begin([]);
+    await this.#closeNamed(as).finally(() => this.#calls.end(call));
+  }
+
+  async #closeNamed(as: string): Promise<void> {
     await this.#lastSession?.close();
     const request = this.#requests.request.bind(this.#requests);
     const { response, lost } = await closeNamed(request, as).catch((error) => {
@@ -724,10 +736,12 @@ class Client implements Holdfast {
     this.#calls.drain();
     this.#draining.abort(new ClosedError("the client is closed"));
     const finished = this.#drain(timeoutIn(options) ?? defaultShutdownMs);
-    const isLast = (): boolean => !this.#calls.some(({ isClosing }) => !isClosing);
+    const isLast = (): boolean =>
+      this.#closing !== undefined || !this.#calls.some(({ isClosing }) => !isClosing);
+    const isNeeded = (): boolean => own.some((call) => this.#calls.isNeeded(call));
     if (own.length === 0) await finished;
-    else await this.#calls.until(() => this.#closing !== undefined || isLast(), Infinity, this.#host);
-    return !this.#isAborted;
+    else await this.#calls.until(() => isLast() || isNeeded(), Infinity, this.#host);
+    return isLast() && !this.#isAborted;
   }
 
   async #drain(timeoutMs: number): Promise<void> {

@@ -96,6 +96,39 @@ describe("shutdown", () => {
     await until(() => setup.server.node.staleView().state.sessions.size === 0);
   });
 
+  it("returns in a callback whose lock another callback needs, so that both can finish", async () => {
+    const holdfast = setup.client();
+    const first = holdfast.withLock("a", () => untilWaiting(1).then(() => holdfast.shutdown()));
+    await until(async () => (await holdfast.holders("a")).length === 1);
+
+    const second = holdfast.withLock("b", () => holdfast.withLock("a", () => "done"));
+
+    expect(await Promise.all([first, second])).toEqual([false, "done"]);
+  });
+
+  it("ends a watch whose poll is in flight", async () => {
+    const holdfast = setup.client();
+    const lock = await holdfast.lock("a");
+    const watches = [holdfast.changes("", { since: lock.revision - 1 }), holdfast.observe("a")];
+    const pending = Promise.allSettled(watches.map((watch) => watch[Symbol.asyncIterator]().next()));
+
+    const shutdown = holdfast.shutdown();
+
+    expect(await pending).toMatchObject(watches.map(() => ({ reason: { code: "closed" } })));
+    await lock.release();
+    expect(await shutdown).toBe(true);
+  });
+
+  it("serves releaseAll, and waits for it", async () => {
+    const holdfast = setup.client({ as: "pipeline" });
+    await holdfast.lock("a");
+    const holders = holdfast.shutdown().then(() => setup.client().holders("a"));
+
+    await holdfast.releaseAll();
+
+    expect(await holders).toEqual([]);
+  });
+
   it("keeps a later close from handing over a hold that outlasted the deadline", async () => {
     const holdfast = setup.client();
     const lock = await holdfast.lock("a");

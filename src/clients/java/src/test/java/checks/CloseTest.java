@@ -114,6 +114,36 @@ public final class CloseTest extends WithCluster {
     expect(List.of(), client.holders(name));
   }
 
+  @Test
+  public void aShutdownEndsADispatcherWhoseHoldsOverlap() throws Exception {
+    Holdfast own = cluster.client();
+    Hold first = own.acquire(uniqueName());
+    Checks.Task shutdown = beginShutdown(own);
+    Hold second = own.acquire(uniqueName());
+    first.close();
+    expect("closed", expectThrows(HoldfastException.class, () -> own.acquire(uniqueName())).code());
+    second.close();
+    shutdown.join();
+  }
+
+  @Test
+  public void aShutdownWaitsForReleaseAll() throws Exception {
+    String name = uniqueName();
+    Holdfast own = builder().as(name).build();
+    own.acquire(name);
+    Checks.Task shutdown = beginShutdown(own);
+    own.releaseAll();
+    shutdown.join();
+    expect(List.of(), client.holders(name));
+  }
+
+  /** Returns once the client is draining. */
+  private static Checks.Task beginShutdown(Holdfast own) throws Exception {
+    Checks.Task shutdown = new Checks.Task(() -> expect(true, own.shutdown(Duration.ofHours(1))));
+    Checks.until(() -> shutdown.thread.getState() == Thread.State.TIMED_WAITING);
+    return shutdown;
+  }
+
   private static Set<Thread> clientThreads() {
     return Thread.getAllStackTraces().keySet().stream()
         .filter(thread -> thread.getName().matches("holdfast-.*"))

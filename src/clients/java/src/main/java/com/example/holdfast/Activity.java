@@ -46,6 +46,8 @@ final class Activity {
     final Kind kind;
 
     private final boolean isNested;
+    /** A thread that passes overlapping holds to workers would otherwise keep a shutdown from ever finishing. */
+    private final boolean admitsNested;
     /** The thread that waits for the hold or works under it, or null. */
     private volatile Thread thread;
     private boolean isWorking;
@@ -55,6 +57,7 @@ final class Activity {
       this.kind = kind;
       this.thread = thread;
       isNested = kind != Kind.CAMPAIGN && isNested();
+      admitsNested = kind != Kind.HOLD || stopping.getCount() > 0;
     }
 
     /** Records which thread now works under the hold, so that its calls count as nested. It may be null. */
@@ -63,7 +66,7 @@ final class Activity {
         if (isWorking) {
           working.computeIfPresent(thread, (key, count) -> count > 1 ? count - 1 : null);
         }
-        isWorking = next != null && entries.contains(this);
+        isWorking = next != null && admitsNested && entries.contains(this);
         if (isWorking) {
           working.merge(next, 1, Integer::sum);
         }
@@ -115,6 +118,15 @@ final class Activity {
   synchronized Entry begin(Kind kind, Thread thread) {
     Entry entry = new Entry(kind, thread);
     if (entry.isNested || stopping.getCount() > 0) {
+      entries.add(entry);
+    }
+    return entry;
+  }
+
+  /** Counts a release that has no hold of its own. A shutdown admits it and waits for it. */
+  synchronized Entry beginRelease() {
+    Entry entry = new Entry(Kind.HOLD, null);
+    if (!isClosed) {
       entries.add(entry);
     }
     return entry;

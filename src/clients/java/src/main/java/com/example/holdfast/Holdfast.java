@@ -288,7 +288,12 @@ public final class Holdfast implements AutoCloseable {
     if (unnamed == null) {
       throw new IllegalStateException("releaseAll() requires a client that was built with as().");
     }
-    acquirer.sessions.named.releaseAll(acquirer.sessions);
+    Activity.Entry entry = acquirer.sessions.cluster.activity.beginRelease();
+    try {
+      acquirer.sessions.named.releaseAll(acquirer.sessions);
+    } finally {
+      entry.end();
+    }
   }
 
   /**
