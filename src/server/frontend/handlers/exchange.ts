@@ -231,10 +231,6 @@ export class Exchange {
     return this.#isOver;
   }
 
-  get hasHungUp(): boolean {
-    return this.#hasHungUp;
-  }
-
   get isWriting(): boolean {
     return this.#isWriting;
   }

@@ -96,7 +96,6 @@ export function createApp(context: HttpContext, proxy?: LeaderProxy): FastifyIns
     schemaController: { compilersFactory: { buildValidator: unused, buildSerializer: unused } },
     genReqId: () => `${boot}-${(++requests).toString(36)}`,
     rewriteUrl: (message) => route(message),
-    frameworkErrors: (error, request, reply) => sendError(context, error, request, reply),
     clientErrorHandler: (error, socket) => handleClientError(context, error, socket),
   });
   readBodiesAsJson(app);

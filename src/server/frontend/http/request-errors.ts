@@ -20,8 +20,6 @@ export function problemOfError(error: FastifyError, { options }: HttpContext): P
       };
     case "FST_ERR_CTP_INVALID_CONTENT_LENGTH":
       return { code: "bad-request", detail: "The body's length does not match Content-Length." };
-    case "FST_ERR_BAD_URL":
-      return { code: "bad-request", detail: "The URL is malformed." };
     default:
       if (error.statusCode === 400)
         return { code: "bad-request", detail: `The request body is not valid JSON: ${error.message}` };
