@@ -1,9 +1,11 @@
 /** Tests rejections that need a node in a rare state: in an upgrade, bootstrapping, deposed or removed. */
+import { Server } from "node:net";
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from "vitest";
 import * as versions from "../../../../src/core/locks/versions.ts";
 import type { HttpServerOptions } from "../../../../src/server/frontend/handlers/contract.ts";
 import type { HoldfastNode, View } from "../../../../src/server/node/contract.ts";
 import {
+  appFor,
   delegate,
   firstToken,
   followerOf,
@@ -11,6 +13,7 @@ import {
   securedAccess,
   serve,
   startServer,
+  stubNode,
 } from "./harness.ts";
 
 const sessionId = "the-session-of-this-test";
@@ -173,8 +176,93 @@ it.each([
   ["GET /v1/jobs?limit=0", "limit", undefined],
   ["GET /v1/oldest?limit=0", "limit", undefined],
   ["POST /v1/claims/c:note", "/replaces", { sessionId, note: "x", replaces: "\ud800" }],
+  ["POST /v1/claims/c:note", "/note", { sessionId, note: "", once: true }],
+  ["POST /v1/claims/c:note", "/lock", { sessionId, note: "on a shared hold" }],
   ["POST /v1/claims/c:start-job", "id", { sessionId, overdueAfterMs: 3_600_000 }],
   ["PUT /v1/tokens/t", "/grants/0/names", { grants: [{ role: "read", names: "a\u0000" }] }],
 ])("%s names an invalid %s", async (line, path, body) => {
   expect((await send({}, line, body)).body).toMatchObject({ code: "invalid", errors: [{ path }] });
+});
+
+it.each([
+  ["POST /v1/sessions", {}, "token-unknown", "unauthenticated"],
+  ["PUT /v1/tokens/t", { grants: [{ role: "read", names: "*" }] }, "token-conflict", "config-conflict"],
+] as const)("%s with %j reports the outcome %s as %s", async (line, body, kind, code) => {
+  const applied = { kind: "applied", outcome: { kind, name: "t" }, revision: 1, clusterTimeMs: 0 } as const;
+
+  const response = await send({ propose: (_proposal, reply) => reply(applied) }, line, body);
+
+  expect(response.body["code"]).toBe(code);
+});
+
+it("a holder cannot write a note after its token has lost the lock's name", async () => {
+  const grant = (names: string) => send({}, "PUT /v1/tokens/moved", { grants: [{ role: "acquire", names }] });
+  const headers = { "holdfast-token": String((await grant("old/")).body["token"]) };
+  await server.request("POST", "/v1/sessions", { sessionId, ttlMs: 300_000 }, headers);
+  await server.request("POST", "/v1/claims", { sessionId, claimId: "m", lock: "old/a" }, headers);
+  const write = () => server.request("POST", "/v1/claims/m:note", { sessionId, note: "x" }, headers);
+  expect((await write()).status).toBe(200);
+
+  await grant("new/");
+
+  expect((await write()).status).toBe(403);
+});
+
+it.each(["/v1/locks/%ff", "/v1/locks?prefix=%ff", "/%"])("the malformed URL %s gets 400", async (path) => {
+  expect((await send({}, `GET ${path}`)).body["code"]).toBe("bad-request");
+});
+
+it.each([
+  ["EACCES", "permission denied for this port"],
+  ["EADDRNOTAVAIL", "the address is not assigned to this host"],
+  ["ENOTFOUND", "the host name cannot be resolved"],
+  ["EMFILE", "the system's message"],
+])("a listener that fails with %s reports the cause", async (code, cause) => {
+  const listen = vi.spyOn(Server.prototype, "listen").mockImplementation(function (this: Server) {
+    this.emit("error", Object.assign(new Error("the system's message"), { code }));
+    return this;
+  });
+  onTestFinished(() => listen.mockRestore());
+
+  await expect(serve(undefined)).rejects.toThrow(`cannot listen on 127.0.0.1:0: ${cause}`);
+});
+
+describe("the poll of a claim with a generated ID", () => {
+  const acquire = { sessionId, lock: "a", waitMs: 300_000, pollMs: 1 };
+  const view = stubNode().staleView();
+
+  it("reports the ID if its last read is rejected under load", async () => {
+    const { app, context } = appFor(server.node, { access });
+    let submitted = 0;
+    context.requestQueue.submit = (_class, request) =>
+      submitted++ === 0 ? request.handle() : request.reject();
+
+    const response = await app.inject({ method: "POST", url: "/v1/claims", headers: admin, body: acquire });
+
+    expect([submitted, response.json()]).toMatchObject([
+      2,
+      { state: "waiting", claimId: expect.any(String) },
+    ]);
+  });
+
+  it("reports the ID if the claim is no longer waiting when leadership ends", async () => {
+    const watchClaim: HoldfastNode["watchClaim"] = (_id, listener) => {
+      listener(undefined, view);
+      return () => undefined;
+    };
+
+    const { body } = await send({ watchClaim }, "POST /v1/claims", acquire);
+
+    expect(body).toMatchObject({ code: "indeterminate", claimId: expect.any(String) });
+  });
+
+  it("gets 404 if the claim has been forgotten", async () => {
+    const { body } = await send(
+      { read: (reply) => reply({ kind: "confirmed", view }) },
+      "POST /v1/claims",
+      acquire,
+    );
+
+    expect(body).toMatchObject({ status: 404, missing: "claim" });
+  });
 });

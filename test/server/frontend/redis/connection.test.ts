@@ -352,3 +352,20 @@ it.each([
 ])("%s is rejected, and the connection stays usable", (line, error) => {
   expect(connect()(line, "PING")).toMatch(new RegExp(`^-ERR .*${error}.*\\r\\n\\+PONG`));
 });
+
+it("an increment that would overflow leaves the value unchanged", () => {
+  const send = connect();
+  send(...Array.from({ length: 9 }, () => "INCRBY k 999999999999999"));
+
+  expect(send("INCRBY k 999999999999999", "GET k")).toMatch(/^-ERR .*overflow\r\n\$16\r\n8999999999999991/);
+});
+
+it("SCRIPT rejects an unsupported subcommand", () => {
+  expect(connect()("SCRIPT KILL")).toMatch(/^-ERR unknown subcommand/);
+});
+
+it("an anonymous reader must authenticate before it writes", () => {
+  const send = connect(undefined, { grants: [{ role: "read", names: "*" }] });
+
+  expect(send("GET k", "SET k v")).toMatch(/^\$-1\r\n-NOAUTH .*needs the acquire role/);
+});

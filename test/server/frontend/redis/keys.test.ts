@@ -281,3 +281,22 @@ describe("a Redis holder", () => {
     expect(replies.map(firstWord)).toEqual(["TRYAGAIN", 1, "TRYAGAIN"]);
   });
 });
+
+it("a command gets no reply on a node that is no longer the leader", async () => {
+  const { send } = await start({}, { leaderView: () => undefined });
+
+  expect(await send("SET a 1")).toBeUndefined();
+});
+
+it("an exception while replying drops only that connection", async () => {
+  const { keys, failures, send } = await start();
+  const [bug, drop] = [new Error("a bug"), vi.fn()];
+  const onReply = (): never => {
+    throw bug;
+  };
+  const request = { caller: "", requestClass: "ordinary", queueKey: "", bytes: 1 } as const;
+
+  keys.submit({ ...request, decide: () => ok, onReply, flush: () => undefined, drop });
+
+  expect([await send("SET a 1"), failures, drop.mock.calls.length]).toEqual([ok, [bug], 1]);
+});

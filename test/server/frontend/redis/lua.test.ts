@@ -51,6 +51,7 @@ it.each([
   ["return redis.sha1hex('')", "'redis.sha1hex' is not supported here"],
   ["return table.concat({})", "'table.concat' is not supported here"],
   ["for k, v in pairs({}) do end", "'pairs' is not supported after 'in'; use ipairs"],
+  ["redis.call return 1", "'return' is not supported here"],
   ["total = 1", "'total' is not supported here"],
   ["KEYS = 1", "cannot assign to 'KEYS': declare it with 'local'"],
   ["return ('x'):upper()", "':' is not supported here"],
@@ -147,4 +148,12 @@ it("the script cache has a total size limit and evicts the oldest script first",
   expect(isKnown).toEqual(known.map((_, i) => i >= 24));
   expect(scripts.load(sourceOf(1) + sourceOf(2)).script).toBeInstanceOf(ErrorReply);
   expect(rejected).toEqual(["the script exceeds 16384 bytes"]);
+});
+
+it.each([
+  ["local a = 1 return a[1]", "attempt to index a number value"],
+  ["local a = 1 return a()", "attempt to call a number value"],
+  ["local a = {} a[3] = 1", "only lists are supported: indexes must be consecutive integers"],
+])("the script %s fails when it runs", (source, why) => {
+  expect(replyOf(source)).toBe(`-ERR ${why}\r\n`);
 });
