@@ -102,7 +102,7 @@ function resolve(fields: Fields, nowMs: number, notBeforeMs: number): Period | R
   if (clock === undefined) return unreadable;
   const offsetMs = zone === undefined ? undefined : offsetOf(zone, nowMs);
   if (typeof offsetMs === "string") return offsetMs;
-  const periods = datesOf(fields, dateAt(nowMs, offsetMs))
+  const periods = datesOf(fields, dateAt(nowMs, offsetMs), notBeforeMs > 0)
     .filter((date) => addDays(date, 0) === date)
     .map((date) => periodOn(date, clock, offsetMs));
   const recent = periods.findLast(({ fromMs }) => fromMs <= nowMs) ?? periods[0];
@@ -127,11 +127,16 @@ function offsetOf(zone: string, nowMs: number): number | Rejection {
 }
 
 /** Returns the dates that the fields can mean, in order. */
-function datesOf({ near, year, month, monthName = "", day }: Fields, today: string): readonly string[] {
+function datesOf(
+  { near, year, month, monthName = "", day }: Fields,
+  today: string,
+  mayBeNextYear: boolean,
+): readonly string[] {
   if (near !== undefined) return [addDays(today, nearDays.indexOf(near) - 1)];
   if (day === undefined) return [-1, 0, 1].map((days) => addDays(today, days));
   const number = month ?? twoDigits(months.findIndex((name) => name.startsWith(monthName)) + 1);
-  const years = year === undefined ? [-1, 0].map((count) => Number(today.slice(0, 4)) + count) : [year];
+  const counts = mayBeNextYear ? [-1, 0, 1] : [-1, 0];
+  const years = year === undefined ? counts.map((count) => Number(today.slice(0, 4)) + count) : [year];
   return years.map((one) => `${one}-${number}-${twoDigits(Number(day))}`);
 }
 
