@@ -39,6 +39,12 @@ async function historyOn(node: ClusterNode, name: string, count: number): Promis
   return page as HistoryView;
 }
 
+async function send(method: string, path: string, body?: object): Promise<void> {
+  const content = body && { headers: { "content-type": "application/json" }, body: JSON.stringify(body) };
+  const response = await fetch(`${cluster.nodes[0]?.url}/v1/${path}`, { method, ...content });
+  expect(response.ok, await response.text()).toBe(true);
+}
+
 async function snapshotOn(node: ClusterNode): Promise<void> {
   const request = { method: "POST", headers: { "content-type": "application/json" }, body: "{}" };
   expect((await fetch(`${node.url}/v1/cluster:snapshot`, request)).status).toBe(200);
@@ -133,6 +139,35 @@ describe("holdfast history", () => {
 
     expect([code, stderr]).toEqual([64, expect.stringContaining(message)]);
     expect(stderr).not.toContain("hft_secret");
+  });
+
+  it("shows an outcome for a hold that ended before its holder could report one", async () => {
+    const sessionId = "a-session-that-overruns";
+    await send("POST", "sessions", { sessionId, ttlMs: 300_000 });
+    await send("POST", "locks/overrun-a:acquire", { sessionId, claimId: "a", maxHoldMs: 1_000 });
+    await send("POST", "locks/overrun-b:acquire", { sessionId, claimId: "b" });
+    await send("POST", "claims/b:revoke", { inMs: 0, reason: "stuck" });
+    await historyOn(cluster.nodes[0] as ClusterNode, "overrun-a", 1);
+
+    const { stdout } = await cli("history", "overrun", "--prefix");
+
+    expect(rowsOf(stdout).map((row) => row[9])).toEqual([
+      "terminated (max-hold)",
+      expect.stringMatching(/^terminated \(revoked: stuck/),
+    ]);
+  });
+
+  it("lists a holder that reuses the ID of a finished claim", async () => {
+    const [first, second] = ["the-first-session", "the-second-session"];
+    await cli("cluster", "settings", "set", "tombstones", "0");
+    for (const sessionId of [first, second]) await send("POST", "sessions", { sessionId, ttlMs: 300_000 });
+    await send("POST", "locks/reused:acquire", { sessionId: first, claimId: "nightly" });
+    await send("DELETE", `sessions/${first}`);
+    await send("POST", "locks/reused:acquire", { sessionId: second, claimId: "nightly" });
+
+    const { stdout } = await cli("history", "reused");
+
+    expect(rowsOf(stdout).map((row) => row[7])).toEqual(["session-closed", "still held"]);
   });
 
   it("is the same on every node after all are killed, whether or not they made a snapshot", async () => {

@@ -32,7 +32,8 @@ export interface HistoryOptions extends PeriodOptions {
 
 type Run = HistoryRun & Online<HistoryOptions>;
 
-type ListedClaim = LiveClaim | (HistoryClaimView & { readonly state: "ended" });
+type EndedClaim = HistoryClaimView & { readonly state: "ended" };
+type ListedClaim = LiveClaim | EndedClaim;
 
 const defaultLimit = 50;
 
@@ -81,11 +82,11 @@ async function printClaims(run: Run): Promise<void> {
   const first = await fetchLivePage(run, limit);
   caveats.mayOmitLive = first?.mayOmitLive === true;
   const live = first?.live?.toReversed() ?? (options.failed ? [] : await fetchLiveClaims(run));
-  const ended: ListedClaim[] = [];
+  const ended: EndedClaim[] = [];
   const hasMore = await readClaims(run, limit, (claim) => ended.push({ state: "ended", ...claim }), first);
   // If the finished claims came from another response, a claim that ended in between is in both.
-  const endedIds = new Set(ended.map(({ claimId }) => claimId));
-  const claims = [...ended.reverse(), ...live.filter(({ claimId }) => !endedIds.has(claimId))];
+  const endedSince = new Set(ended.filter(({ revision }) => revision > (first?.revision ?? 0)).map(keyOf));
+  const claims = [...ended.reverse(), ...live.filter((claim) => !endedSince.has(keyOf(claim)))];
   print(
     run,
     claims.sort((a, b) => Date.parse(startOf(a)) - Date.parse(startOf(b))),
@@ -93,6 +94,11 @@ async function printClaims(run: Run): Promise<void> {
   );
   if (hasMore)
     output.note("more", `showing the latest ${limit}; for earlier claims, pass --since or raise --limit`);
+}
+
+/** A client may reuse a claim ID once the cluster has forgotten it. */
+function keyOf({ sessionRef, claimId }: ListedClaim): string {
+  return `${sessionRef} ${claimId}`;
 }
 
 /** Returns when the claim was granted or, if it never was, when it was requested. */

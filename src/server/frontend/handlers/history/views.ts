@@ -7,6 +7,7 @@ import type {
   LiveClaimView,
   NameStatsView,
 } from "../../../../api/types.ts";
+import { verdictOf } from "../../../../base/job-outcomes.ts";
 import { compareStrings } from "../../../../base/order.ts";
 import type {
   ClaimRecord,
@@ -125,7 +126,8 @@ function claimView(record: LiveRecord, mayRead: MayRead): Omit<LiveClaimView, "s
 }
 
 function finishedView(record: ClaimRecord, mayRead: MayRead): HistoryClaimView {
-  const { reason, exitCode, outcome, cause, jobKey, revokeReason } = record;
+  const { reason, exitCode, jobKey, revokeReason } = record;
+  const { outcome, cause } = outcomeOf(record);
   return {
     ...claimView(record, mayRead),
     endedAt: wallTime(record.endedWallMs),
@@ -137,6 +139,18 @@ function finishedView(record: ClaimRecord, mayRead: MayRead): HistoryClaimView {
     ...(revokeReason !== undefined && { revokeReason }),
     revision: record.position[0],
   };
+}
+
+/**
+ * A holder cannot report on a hold that the cluster has ended, so the reason decides. This outcome is not stored,
+ * because every expired lock would then take space from the job runs.
+ */
+function outcomeOf(record: ClaimRecord): Pick<ClaimRecord, "outcome" | "cause"> {
+  const { hold, outcome, reason } = record;
+  if (outcome !== undefined || hold === undefined || verdictOf(record) !== "lost") return record;
+  return reason === "max-hold" || reason === "revoked"
+    ? { outcome: "terminated", cause: reason }
+    : { outcome: "lost" };
 }
 
 function gapView({ reason, afterRevision, throughRevision, fromWallMs, toWallMs }: Gap): HistoryGapView {
