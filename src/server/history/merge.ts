@@ -8,6 +8,7 @@ import { overlaps, union } from "./ranges.ts";
 import { PageRecords } from "./search.ts";
 import { summaryLimits } from "./summary.ts";
 import { Tally } from "./tally.ts";
+import { Totals } from "./totals.ts";
 
 /** Asks a member to run the same query: for the finished claims in `ranges`, or else in full. */
 export interface MemberQuery {
@@ -73,19 +74,21 @@ export function* completeSummary(own: HistorySummary, members: readonly string[]
   const isSplit = summary !== own && (!countsAll(summary) || summary.gaps.length > 0);
   for (const member of isSplit || summary.gaps.some(isLocal) ? responsive : []) {
     const other = yield { member };
-    if (
-      other !== undefined &&
-      other.revision >= own.revision &&
-      countsAll(other) &&
-      other.gaps.every(({ reason }) => reason === "restored")
-    )
-      return other;
+    if (other === undefined || other.revision < own.revision) continue;
+    if (other.gaps.some(({ reason }) => reason !== "restored")) continue;
+    if (countsAll(other)) return other;
+    // No member has exact totals for the time before an upgrade from release 0.4.0.
+    if (claimsIn(other) > claimsIn(summary)) summary = other;
   }
   return summary;
 }
 
 function countsAll({ omitted, mayOmitMore, mayOmitRefusals }: HistorySummary): boolean {
   return omitted === 0 && !mayOmitMore && !mayOmitRefusals;
+}
+
+function claimsIn({ rows }: HistorySummary): number {
+  return rows.reduce((sum, row) => sum + Totals.decode(row).claims, 0);
 }
 
 function addSummaries(own: HistorySummary, other: HistorySummary): HistorySummary {

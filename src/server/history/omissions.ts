@@ -1,6 +1,7 @@
 /** Counts the claims that sampling leaves out, so that a response can say how many it does not show. */
+import { isUnsuccessful } from "../../base/job-outcomes.ts";
 import type { ResourceRequest } from "../../core/locks/commands.ts";
-import type { NameSet, Position } from "./contract.ts";
+import type { ClaimRecord, NameSet, Position } from "./contract.ts";
 import { familyOf } from "./families.ts";
 
 /** A line of the journal. A multi-lock claim counts once for each of its names. */
@@ -14,6 +15,8 @@ export interface Omissions {
   /** The revision of the first claim, and the consumer. Release 0.4.0 writes neither. */
   readonly firstRevision?: number;
   readonly names?: NameSet;
+  /** Set if the work under any of the claims was unsuccessful. Release 0.4.0 omits no such claim. */
+  readonly hasFailures?: true;
 }
 
 const namesMax = 200;
@@ -26,6 +29,7 @@ export class OmissionCounter {
   readonly #families = new Set<string>();
   #fromWallMs = Infinity;
   #toWallMs = 0;
+  #hasFailures = false;
   readonly #firstRevision: number;
   readonly #names: NameSet;
 
@@ -34,9 +38,10 @@ export class OmissionCounter {
     this.#names = names;
   }
 
-  add(resources: readonly ResourceRequest[], fromWallMs: number, toWallMs: number): void {
-    this.#fromWallMs = Math.min(this.#fromWallMs, fromWallMs);
-    this.#toWallMs = Math.max(this.#toWallMs, toWallMs);
+  add(resources: readonly ResourceRequest[], { requestedWallMs, endedWallMs, outcome }: ClaimRecord): void {
+    this.#fromWallMs = Math.min(this.#fromWallMs, requestedWallMs);
+    this.#toWallMs = Math.max(this.#toWallMs, endedWallMs);
+    this.#hasFailures ||= isUnsuccessful(outcome);
     for (const { name } of resources) {
       const count = this.#counts.get(name) ?? 0;
       if (count > 0 || this.#counts.size < namesMax) this.#counts.set(name, count + 1);
@@ -53,6 +58,7 @@ export class OmissionCounter {
       toWallMs: this.#toWallMs,
       firstRevision: this.#firstRevision,
       names: this.#names,
+      ...(this.#hasFailures && { hasFailures: true }),
     };
   }
 }

@@ -133,17 +133,21 @@ export function isMatchUntil(query: HistoryQuery, record: LiveRecord, toWallMs: 
 
 /** Returns how many of the line's claims are on wanted names, and whether there may be more. */
 export function countOmitted(query: RangedQuery, line: Omissions): { count: number; isMore: boolean } {
+  const { isFailedOnly = false } = query;
   const own = rangeFrom(line.firstRevision ?? line.position[0], line.position[0]);
   const range = findOverlap(query.ranges, own);
   if (
     range === undefined ||
+    (isFailedOnly && line.hasFailures !== true) ||
     !isInPeriod(query, line.fromWallMs, line.toWallMs) ||
     !mayWantSome(query, line.names)
   )
     return { count: 0, isMore: false };
   const count = line.omitted.reduce((sum, [name, ofName]) => sum + (query.isWanted(name) ? ofName : 0), 0);
   const isMore = line.families.some(query.mayWant);
-  return contains(range, own) ? { count, isMore } : { count: 0, isMore: isMore || count > 0 };
+  return contains(range, own) && !isFailedOnly
+    ? { count, isMore }
+    : { count: 0, isMore: isMore || count > 0 };
 }
 
 /** A gap after `untilWallMs` matters too: a claim that ended in it may have begun at any earlier time. */

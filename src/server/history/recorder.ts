@@ -108,7 +108,7 @@ export class Recorder {
     if (isBusy && isUneventful(record) && !this.#takeSample(stream)) {
       const counter = this.#omissions.get(stream) ?? new OmissionCounter(record.position[0], stream.names);
       this.#omissions.set(stream, counter);
-      counter.add(requested, record.requestedWallMs, record.endedWallMs);
+      counter.add(requested, record);
       return false;
     }
     const { position, requestedWallMs: fromWallMs, endedWallMs: toWallMs } = record;

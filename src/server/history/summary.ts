@@ -67,7 +67,8 @@ export class Summarizer {
       widened: this.#period,
       omitted: this.#omitted,
       mayOmitMore: this.#mayOmitMore,
-      mayOmitRefusals: this.#mayOmitRefusals,
+      // These two filters match only holds.
+      mayOmitRefusals: this.#mayOmitRefusals && fence === undefined && isFailedOnly !== true,
       gaps,
     };
   }

@@ -1,14 +1,15 @@
 /** Tests filling one member's gaps from the others. */
 import { describe, expect, it, vi } from "vitest";
 import type { Journal } from "../../../src/server/history/journal.ts";
+import { encodeManifest } from "../../../src/server/history/manifest.ts";
 import { historyPeersOf } from "../../../src/server/history/node-history.ts";
 import { MemoryFolder, pagesOf, readAll, summaryOf } from "../../support/memory-journal.ts";
 import { epochMs } from "./feeder.ts";
 import { columnOf, start } from "./in-memory.ts";
 
-function startThree() {
+function startThree(b = start().journal) {
   const { feeder, journal: a, folder, write } = start();
-  const [b, c] = [start().journal, start().journal];
+  const c = start().journal;
   /** Runs backups that only `up` see. The others then install a snapshot. */
   const run = (up: readonly Journal[], count = 1, heldMs = 1_000): readonly string[] => {
     feeder.journal = {
@@ -55,6 +56,19 @@ describe("a gap", () => {
 
     expect(columnOf(summaryOf(a, {}, [c, b]))).toEqual({ "=backup": 1_500 });
     expect(readAll(a, {}, [b]).mayOmitMore).toBe(true);
+  });
+
+  it("within a sampled minute is counted in full by a member that was upgraded from release 0.4.0", () => {
+    const { folder, write } = start();
+    write();
+    const { totals: _totals, waits: _waits, ...released } = folder.stored;
+    folder.manifest = encodeManifest(released);
+    const { a, b, run } = startThree(folder.open(1_000_000));
+    for (const up of [[a, b], [b], [a, b]]) run(up, 500, 0);
+
+    const summary = summaryOf(a, {}, [b]);
+
+    expect([columnOf(summary), summary.mayOmitRefusals]).toEqual([{ "=backup": 1_500 }, true]);
   });
 
   it("from a damaged file is filled, by no more members than needed", () => {

@@ -1,13 +1,30 @@
 /** Tests which claims get a record, and which records rotation removes. */
-import { describe, expect, it } from "vitest";
+import { describe, expect, it, vi } from "vitest";
 import { Consumers, consumerOf } from "../../../src/server/history/consumers.ts";
-import type { Stream } from "../../../src/server/history/manifest.ts";
+import { emptyManifest, type Stream } from "../../../src/server/history/manifest.ts";
+import { Recorder } from "../../../src/server/history/recorder.ts";
 import { Segments } from "../../../src/server/history/segments.ts";
 import { named, readAll, summaryOf, under } from "../../support/memory-journal.ts";
-import { locks, wordOf } from "./feeder.ts";
+import { epochMs, locks, wordOf } from "./feeder.ts";
 import { columnOf, start } from "./in-memory.ts";
 
 describe("rotation", () => {
+  it("of a file that a search is reading is not reported as damage", () => {
+    const { folder, journal, feeder, write } = start(131_072);
+    feeder.cycle("deploy");
+    write();
+    vi.spyOn(folder, "read").mockImplementationOnce((name, bytes, done) => {
+      for (let i = 0; i < 2_000 && folder.segments.has(name); i++) {
+        feeder.cycle(wordOf(i), { heldMs: 86_400_000 });
+        if (i % 50 === 0) write();
+      }
+      folder.read(name, bytes, done);
+    });
+
+    expect(readAll(journal)).toMatchObject({ records: [], gaps: [{ reason: "rotated" }] });
+    expect(folder.errors).toEqual([]);
+  });
+
   it.each([
     ["one busy lock", () => locks("shop/stock"), undefined],
     ["numbered items", (i: number) => locks(`shop/${i}`), undefined],
@@ -160,6 +177,17 @@ describe("a burst", () => {
     expect(folder.stored.revision).toBe(0);
     burst(80);
     expect(folder.stored.revision).toBe(feeder.state.revision);
+  });
+
+  it("that has used up the write buffer drops a minute's totals, and records up to when", () => {
+    const segments = new Segments([], 1, 1_000_000);
+    const recorder = new Recorder(segments, emptyManifest("test"), 1_000_000);
+    recorder.blocks.minute.rowOf("=deploy").lastEndedMs = epochMs;
+    segments.unwrittenBytes = 12 * 1_048_576;
+
+    recorder.blocks.endMinute(7, false);
+
+    expect([segments.all, recorder.countedAfter]).toEqual([[], { revision: 7, wallMs: epochMs }]);
   });
 
   it("on a stuck disk costs only its own records, and none of its totals", () => {

@@ -2,8 +2,8 @@
 import { describe, expect, it, vi } from "vitest";
 import { encodeManifest } from "../../../src/server/history/manifest.ts";
 import { Totals } from "../../../src/server/history/totals.ts";
-import { named, summaryOf } from "../../support/memory-journal.ts";
-import { epochMs } from "./feeder.ts";
+import { named, readAll, summaryOf } from "../../support/memory-journal.ts";
+import { epochMs, sessionId } from "./feeder.ts";
 import { columnOf, start } from "./in-memory.ts";
 
 const [minute, hour] = [60_000, 3_600_000];
@@ -119,6 +119,25 @@ describe("statistics", () => {
       { "=deploy": 4 },
       true,
     ]);
+    expect(summaryOf(journal, { isFailedOnly: true })).toMatchObject(exact);
     expect(summaryOf(journal, { sinceWallMs: epochMs + 3 * hour + 1 })).toMatchObject(exact);
   });
+});
+
+describe("a query for failures", () => {
+  it.each([
+    ["succeeded", false],
+    ["failed", true],
+  ] as const)(
+    "reports omissions only if they include a failure: callbacks that %s",
+    (outcome, mayOmitMore) => {
+      const { journal, feeder } = start();
+      for (let i = 0; i < 700; i++)
+        feeder.run({ kind: "release", sessionId, claimId: feeder.acquire("stock"), report: { outcome } });
+
+      expect(readAll(journal).omitted).toBeGreaterThan(0);
+      for (const read of [readAll, summaryOf])
+        expect(read(journal, { isFailedOnly: true })).toMatchObject({ omitted: 0, mayOmitMore });
+    },
+  );
 });
