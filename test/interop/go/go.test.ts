@@ -50,7 +50,9 @@ describe.skipIf(goSkipReason !== undefined)("the Go client", () => {
   afterAll(() => cluster.destroy());
 
   it.concurrent("passes gofmt and go vet", async () => {
-    const programs = ["conformance", "tools/bench"].map((folder) => join(root, "test", folder));
+    const programs = ["conformance", "tools/bench", "tools/chaos"].map((folder) =>
+      join(root, "test", folder),
+    );
     const format = startFile("gofmt", ["-l", goModule, ...programs]);
     expect(await format.ended).toMatchObject({ code: 0, stdout: "" });
     expect(await go("vet", "./...")).toMatchObject({ code: 0 });

@@ -52,7 +52,10 @@ describe.skipIf(!hasTools).concurrent("the Python package", () => {
   afterAll(() => cluster.destroy());
 
   it("passes ruff's lint and format checks", async () => {
-    const files = [source, join(root, "test/interop/python"), join(root, "test/conformance"), ...examples];
+    const tests = ["interop/python", "conformance", "tools/chaos/production"].map((path) =>
+      join(root, "test", path),
+    );
+    const files = [source, ...tests, ...examples];
     const args = ["--quiet", "--config", "pyproject.toml", ...files];
 
     expect(await run("ruff", ["check", ...args], source, source)).toBe("");

@@ -302,7 +302,7 @@ async function wipe(member: Member, context: FaultContext): Promise<Injection> {
   await member.kill();
   renameSync(node.dataPath, kept);
   try {
-    await node.init();
+    await member.init();
     await expectStartupFailure(member, {}, "was wiped and reinitialized", context);
   } finally {
     rmSync(node.dataPath, { recursive: true, force: true });

@@ -11,6 +11,7 @@ import { probeDisks } from "./disks.ts";
 import { missingFor } from "./faults.ts";
 import { missingLanguages } from "./languages.ts";
 import { type ChaosOptions, help, parseOptions, UsageError } from "./options.ts";
+import { runProduction } from "./production/main.ts";
 import { countsOf, type FaultCounts, formatEvents, formatRunResult, formatTimeline } from "./report.ts";
 import { type RunArtifacts, type RunResult, runCluster } from "./run.ts";
 import { faultKinds, shareOfKinds } from "./schedule.ts";
@@ -31,6 +32,7 @@ export async function main(args: readonly string[], root: string): Promise<numbe
   if (options.isHelp) process.stdout.write(help);
   if (options.isHelp) return 0;
   if (options.judge !== undefined) return checkFile(resolve(root, options.judge));
+  if (options.profile === "production") return runProduction(options);
   const session = new ChaosSession(options, root);
   return session.run();
 }

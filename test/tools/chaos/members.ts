@@ -4,16 +4,20 @@
  * bootstrap with a common cluster file, because bootstrap compares addresses. They then restart with their
  * own files. Every process exit is checked against what the current fault expects.
  */
+import { execFile } from "node:child_process";
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { promisify } from "node:util";
+import type { ClusterView } from "../../../src/api/types.ts";
 import type { Prng } from "../../../src/base/prng.ts";
-import { bodyOf, ClusterNode, type Exit, statusOf } from "../../support/cluster.ts";
-import { root } from "../../support/root.ts";
+import { ClusterNode, type Exit } from "../../support/cluster.ts";
+import { program, root } from "../../support/root.ts";
 import { pause } from "../../support/wait.ts";
 import { Disk, unmountStale } from "./disks.ts";
 import { type MemberPorts, Network } from "./network.ts";
+import { probe } from "./probe.ts";
 import type { Timeline } from "./timeline.ts";
 
 export interface MembersOptions {
@@ -21,12 +25,36 @@ export interface MembersOptions {
   readonly timeline: Timeline;
   readonly hasDisks: boolean;
   readonly random: Prng;
+  /** Defaults to this checkout. */
+  readonly build?: Build;
+  /** The cluster file, apart from its addresses. Defaults to `stressConfig`. */
+  readonly config?: ClusterConfig;
+}
+
+export interface Build {
+  /** The path of `holdfast.js`. */
+  readonly program: string;
+  readonly nodeOptions?: readonly string[];
+  readonly environment?: Readonly<Record<string, string>>;
+}
+
+interface ClusterConfig {
+  readonly security?: { readonly tls: string; readonly issuers: readonly object[] };
+  readonly [key: string]: unknown;
 }
 
 /** Shorter than the defaults, so that TTLs can be short and a run spans many TTLs. */
 export const timing = { tickMs: 50, heartbeatMs: 100, electionTimeoutMs: 400 };
 /** The minimum session TTL: four times the longest election timeout. */
 export const ttlMs = 8 * timing.electionTimeoutMs;
+
+const stressConfig: ClusterConfig = {
+  timing,
+  settings: { disconnectGraceMs: 3_000 },
+  // Frequent snapshots force a member to install a snapshot after a few seconds of downtime. Clients are
+  // not redirected away from the node that they connect to. The history is small enough to be rotated.
+  node: { snapshotEveryBytes: 65_536, redirectedClients: 0, historyBytes: 262_144 },
+};
 
 export interface UnexpectedExit {
   readonly id: string;
@@ -48,6 +76,10 @@ export class Member {
   outBecause: string | undefined;
   /** True if the member started despite a corrupted directory. It may detect the corruption later. */
   isDamaged = false;
+  /** Takes effect at the next start. */
+  build: Build;
+  readonly #configPath: string;
+  readonly #tls: string | undefined;
   readonly #timeline: Timeline;
   readonly #setUp: (isUp: boolean) => void;
   readonly #unexpected: UnexpectedExit[];
@@ -56,6 +88,9 @@ export class Member {
   constructor(
     node: ClusterNode,
     context: {
+      readonly build: Build;
+      readonly configPath: string;
+      readonly tls: string | undefined;
       readonly disk: Disk | undefined;
       readonly timeline: Timeline;
       readonly setUp: (isUp: boolean) => void;
@@ -65,6 +100,9 @@ export class Member {
     this.id = node.id;
     this.node = node;
     this.disk = context.disk;
+    this.build = context.build;
+    this.#configPath = context.configPath;
+    this.#tls = context.tls;
     this.#timeline = context.timeline;
     this.#setUp = context.setUp;
     this.#unexpected = context.unexpected;
@@ -79,11 +117,24 @@ export class Member {
     return this.node.isRunning;
   }
 
+  /** Runs a command of this member's build with its cluster file. */
+  async command(...args: readonly string[]): Promise<void> {
+    await promisify(execFile)(process.execPath, [this.build.program, ...args, "--config", this.#configPath]);
+  }
+
+  init(...flags: readonly string[]): Promise<void> {
+    return this.command("init", "--id", this.id, "--data", this.node.dataPath, ...flags);
+  }
+
   start(options: { readonly config?: string; readonly data?: string } = {}): void {
     this.#expected = undefined;
     const preload = JSON.stringify(join(root, "test/tools/chaos/disk-delay.cjs"));
     const environment = { NODE_OPTIONS: `--require ${preload}`, CHAOS_DISK_DELAY: this.diskDelayPath };
-    this.node.start({ ...options, environment });
+    this.node.start({
+      ...options,
+      program: [...(this.build.nodeOptions ?? []), this.build.program],
+      environment: { ...environment, ...this.build.environment },
+    });
     this.#timeline.add(this.id, `started as process ${this.node.pid}`);
     void this.node.exit.then((exit) => {
       this.#setUp(false);
@@ -131,7 +182,15 @@ export class Member {
   }
 
   async isReady(): Promise<boolean> {
-    return this.isUp && (await statusOf(`${this.node.url}/readyz`)) === 200;
+    return this.isUp && (await this.get("/readyz")) !== undefined;
+  }
+
+  view(): Promise<ClusterView | undefined> {
+    return this.get("/v1/cluster");
+  }
+
+  get<T>(path: string, timeoutMs?: number): Promise<T | undefined> {
+    return probe(`${this.node.url}${path}`, this.#tls, timeoutMs);
   }
 }
 
@@ -186,7 +245,8 @@ export class Members {
    * leader is elected.
    */
   static async start(options: MembersOptions): Promise<Members> {
-    const { count, timeline, hasDisks, random } = options;
+    const { count, timeline, hasDisks, random, build = { program }, config = stressConfig } = options;
+    const tls = config.security?.tls;
     sweep();
     const directory = mkdtempSync(join(tmpdir(), directoryPrefix));
     writeFileSync(join(directory, ownerFile), String(process.pid));
@@ -202,11 +262,12 @@ export class Members {
     const all = addresses.map(({ id, httpPort }) => {
       const disk = hasDisks ? tryMount(join(directory, `${id}-disk`), timeline) : undefined;
       if (disk !== undefined) disks.push(disk);
+      const configPath = join(directory, `${id}.yaml`);
       const node = new ClusterNode({
         id,
-        url: `http://127.0.0.1:${httpPort}`,
+        url: `${tls === undefined ? "http" : "https"}://127.0.0.1:${httpPort}`,
         directory,
-        config: join(directory, `${id}.yaml`),
+        config: configPath,
         data: join(disk?.path ?? directory, `${id}-data`),
         onText: (text) => {
           timeline.addLines(id, text);
@@ -214,11 +275,12 @@ export class Members {
         },
       });
       network.setUp(id, false);
-      return new Member(node, { disk, timeline, setUp: (isUp) => network.setUp(id, isUp), unexpected });
+      const setUp = (isUp: boolean): void => network.setUp(id, isUp);
+      return new Member(node, { build, configPath, tls, disk, timeline, setUp, unexpected });
     });
     const members = new Members({ directory, all, network, disks, unexpected });
     try {
-      await members.#bootstrap(addresses);
+      await members.#bootstrap(addresses, config);
     } catch (error) {
       await members.destroy();
       throw error;
@@ -226,17 +288,18 @@ export class Members {
     return members;
   }
 
-  async #bootstrap(addresses: readonly MemberPorts[]): Promise<void> {
+  async #bootstrap(addresses: readonly MemberPorts[], config: ClusterConfig): Promise<void> {
     const direct = ({ peerPort }: MemberPorts) => `127.0.0.1:${peerPort}`;
-    for (const self of addresses) this.#write(self, addresses, direct);
-    for (const { node } of this.all) await node.init();
+    for (const self of addresses) this.#write(self, addresses, direct, config);
+    if (config.security !== undefined) await this.all[0]?.command("cert");
+    await Promise.all(this.all.map((member) => member.init()));
     for (const member of this.all) member.start();
     await this.leader();
     await Promise.all(this.all.map((member) => member.terminate()));
     for (const self of addresses) {
       const seen = (other: MemberPorts) =>
         other === self ? direct(self) : this.network.peerAddress(self.id, other.id);
-      this.#write(self, addresses, seen);
+      this.#write(self, addresses, seen, config);
     }
     for (const member of this.all) member.start();
     await this.leader();
@@ -246,6 +309,7 @@ export class Members {
     self: MemberPorts,
     addresses: readonly MemberPorts[],
     peerOf: (directory: MemberPorts) => string,
+    config: ClusterConfig,
   ): void {
     const file = {
       clusterName: "chaos",
@@ -254,11 +318,7 @@ export class Members {
         peer: peerOf(directory),
         http: this.network.clientAddress(directory.id),
       })),
-      timing,
-      settings: { disconnectGraceMs: 3_000 },
-      // Frequent snapshots force a member to install a snapshot after a few seconds of downtime. Clients are
-      // not redirected away from the node that they connect to. The history is small enough to be rotated.
-      node: { snapshotEveryBytes: 65_536, redirectedClients: 0, historyBytes: 262_144 },
+      ...config,
       listen: { http: `127.0.0.1:${self.httpPort}`, peer: `127.0.0.1:${self.peerPort}` },
     };
     // JSON is valid YAML.
@@ -280,8 +340,8 @@ export class Members {
       this.remaining
         .filter(({ isUp }) => isUp)
         .map(async (member) => {
-          const view = await bodyOf(`${member.node.url}/v1/cluster`);
-          return view?.["leader"] === member.id ? { member, term: Number(view["term"]) } : undefined;
+          const view = await member.view();
+          return view?.leader === member.id ? { member, term: view.term } : undefined;
         }),
     );
     const leading = found.flatMap((one) => one ?? []);

@@ -4,6 +4,9 @@ import { type FaultKind, faultKinds } from "./schedule.ts";
 
 export interface ChaosOptions {
   readonly isHelp: boolean;
+  readonly profile: "faults" | "production";
+  /** For the production profile: a commit, or a folder of release files. Defaults to this checkout. */
+  readonly release: string | undefined;
   readonly seed: number;
   /** The cluster sizes to run, in sequence. */
   readonly nodes: readonly number[];
@@ -40,13 +43,30 @@ Runs real clusters under process, network, disk and client faults, and checks th
   --keep        keep the history, logs and timeline even if all checks pass
   --json FILE   write the results to FILE as JSON
   --judge FILE  check a saved history.jsonl instead of running a cluster, and time each checker
+
+npm run chaos -- --profile production [--seed S] [--minutes M] [--release R] [--keep]
+
+Runs applications in every language on a secured cluster behind nginx, through routine events and faults, and checks their ledger.
+
+  --minutes M   how long the applications run; default and minimum 3
+  --release R   test this commit or folder of release files; default: build this checkout's
 `;
 
 /** Throws UsageError if an argument is invalid. */
 export function parseOptions(args: readonly string[]): ChaosOptions {
-  const { values } = parse(args);
+  const { values, tokens } = parse(args);
+  const { profile } = values;
+  if (profile !== "faults" && profile !== "production")
+    throw new UsageError(`--profile must be faults or production, not ${profile}`);
+  const unsupported =
+    profile === "faults" ? ["release"] : ["nodes", "faults", "kinds", "rounds", "json", "judge"];
+  for (const token of tokens)
+    if (token.kind === "option" && unsupported.includes(token.name))
+      throw new UsageError(`--${token.name} does not apply to the profile ${profile}`);
   return {
     isHelp: values.help,
+    profile,
+    release: values.release,
     seed: parseInteger("--seed", values.seed, 0, 2 ** 31),
     nodes: values.nodes === undefined ? [3, 5] : [parseNodes(values.nodes)],
     faults: parseInteger(
@@ -57,7 +77,10 @@ export function parseOptions(args: readonly string[]): ChaosOptions {
     ),
     kinds: values.kinds === undefined ? faultKinds : values.kinds.split(",").map(parseKind),
     rounds: parseInteger("--rounds", values.rounds, 1, 10_000),
-    minutes: values.minutes === undefined ? undefined : parseInteger("--minutes", values.minutes, 1, 10_000),
+    minutes:
+      values.minutes === undefined
+        ? undefined
+        : parseInteger("--minutes", values.minutes, profile === "faults" ? 1 : 3, 10_000),
     isKept: values.keep,
     json: values.json,
     judge: values.judge,
@@ -68,7 +91,10 @@ function parse(args: readonly string[]) {
   try {
     return parseArgs({
       args: [...args],
+      tokens: true,
       options: {
+        profile: { type: "string", default: "faults" },
+        release: { type: "string" },
         help: { type: "boolean", default: false },
         seed: { type: "string", default: "1" },
         nodes: { type: "string" },

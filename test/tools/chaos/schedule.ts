@@ -116,7 +116,11 @@ const exclusiveKinds: ReadonlySet<FaultKind> = new Set([
   "short-terms",
 ]);
 
-function planFault({ seed, nodes, ttlMs }: ScheduleOptions, kind: FaultKind, index: number): PlannedFault {
+export function planFault(
+  { seed, nodes, ttlMs }: Pick<ScheduleOptions, "seed" | "nodes" | "ttlMs">,
+  kind: FaultKind,
+  index: number,
+): PlannedFault {
   const random = createPrng(seed, `fault ${index} of ${nodes}`);
   const breaksQuorum = canBreakQuorum.has(kind) && random.chance(0.6);
   const spare = toleratedFailures(nodes);
@@ -189,7 +193,7 @@ function canShare(a: PlannedFault, b: PlannedFault, nodes: number): boolean {
   return takenBy(a) + takenBy(b) <= toleratedFailures(nodes);
 }
 
-function shuffled<T>(items: readonly T[], random: Prng): readonly T[] {
+export function shuffled<T>(items: readonly T[], random: Prng): readonly T[] {
   const keyed = items.map((item) => ({ item, key: random.next() }));
   return keyed.sort((a, b) => a.key - b.key).map(({ item }) => item);
 }

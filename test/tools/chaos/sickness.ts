@@ -3,9 +3,7 @@
  * cluster has reacted as docs/operations/troubleshooting.md specifies, and reports a violation if it does not.
  */
 import { rmSync, writeFileSync } from "node:fs";
-import type { ClusterView } from "../../../src/api/types.ts";
 import { createRequests } from "../../../src/clients/typescript/requests.ts";
-import { bodyOf } from "../../support/cluster.ts";
 import { pause } from "../../support/wait.ts";
 import type { FaultContext, Injection } from "./faults.ts";
 import { type Member, timing, ttlMs } from "./members.ts";
@@ -45,8 +43,7 @@ async function withDiskDelay(member: Member, ms: number, during: () => Promise<s
 async function leaderViewOf(victim: Member, { members }: FaultContext) {
   const leader = await members.currentLeader();
   if (leader === undefined || leader === victim || !(await leader.isReady())) return undefined;
-  const view = (await bodyOf(`${leader.node.url}/v1/cluster`)) as ClusterView | undefined;
-  return view?.members.find(({ id }) => id === victim.id);
+  return (await leader.view())?.members.find(({ id }) => id === victim.id);
 }
 
 export function hangDisk(victim: Member, context: FaultContext): Promise<Injection> {

@@ -1,0 +1,70 @@
+"""The Python client's application. ../README.md describes its input and output."""
+
+import os
+import signal
+import sys
+import threading
+import time
+from pathlib import Path
+
+from holdfast import Holdfast, HoldfastError
+
+source = os.environ.get("TOKEN_SOURCE")
+client = Holdfast(token=Path(source).read_text if source else None)
+
+
+class PlannedError(Exception):
+    code = "failed"
+
+
+def record(line):
+    os.write(1, f"{line}\n".encode())
+
+
+def perform(line):
+    task, form, name, key, work_ms, max_hold_ms, ending = line.split()
+
+    def work(hold):
+        record(f"{task} begin {hold.fence}")
+        state = "failed"
+        try:
+            if hold.lost.wait(int(work_ms) / 1000):
+                state = "signaled"
+                time.sleep(0.2)
+                return
+            if form == "once":
+                with client.lock(f"steps/{name}"):
+                    pass
+            if ending == "fail":
+                raise PlannedError
+            state = "finished"
+        finally:
+            record(f"{task} end {state}")
+
+    try:
+        if form == "elect":
+            client.elect(name, work)
+        elif form == "once":
+            options = {"wait": 5, "max_hold": int(max_hold_ms) / 1000}
+            options["overdue_after"] = 25  # since 0.5.0
+            client.once(name, key, work, **options)
+        elif form == "permit":
+            with client.permits(name, wait=5) as hold:
+                work(hold)
+        else:
+            with client.lock(name, wait=5, shared=form == "shared") as hold:
+                work(hold)
+        record(f"{task} result ok")
+    except (HoldfastError, PlannedError) as error:
+        record(f"{task} result {error.code} {error!r}")
+
+
+def stop(*_):
+    client.shutdown()  # since 0.5.0
+    client.close()
+    sys.exit()
+
+
+signal.signal(signal.SIGTERM, stop)
+for each in sys.stdin:
+    threading.Thread(target=perform, args=[each]).start()

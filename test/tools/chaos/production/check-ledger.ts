@@ -1,0 +1,128 @@
+/** The checks that need only the ledger. Each is pure, and returns its violations. */
+import { type Hold, type Ledger, semaphoreCapacity, type Task } from "./ledger.ts";
+
+export function findConflicts(ledger: Ledger): readonly string[] {
+  const holders = new Map<string, readonly Hold[]>();
+  return ledger.holds.flatMap((hold) => {
+    const { task, begin } = hold;
+    const others = (holders.get(task.name) ?? []).filter(
+      (other) => ((other.end ?? other.task.instance.exited)?.line ?? Infinity) > begin.line,
+    );
+    holders.set(task.name, [...others, hold]);
+    const isAllowed =
+      task.form === "permit"
+        ? others.length < semaphoreCapacity
+        : others.every((other) => task.form === "shared" && other.task.form === "shared");
+    const names = others.map((other) => `task ${other.task.id} of ${other.task.instance.id}`);
+    return isAllowed ? [] : `${ledger.describe(task, begin)} began beside ${names.join(" and ")}`;
+  });
+}
+
+/**
+ * A fencing token is unique, and higher than those of all earlier conflicting holds. Because the cluster has one
+ * counter, it is also higher than any that was seen before its task was sent.
+ */
+export function findStaleFences(ledger: Ledger): readonly string[] {
+  const marks = new Map<string, { exclusive: number; any: number }>();
+  const highest: Hold[] = [];
+  const seen = new Set<number>();
+  return ledger.holds.flatMap((hold) => {
+    const { task, fence, begin } = hold;
+    const mark = marks.get(task.name) ?? { exclusive: 0, any: 0 };
+    const isExclusive = task.form !== "shared" && task.form !== "permit";
+    const before = highest.findLast((other) => other.begin.line < task.sent.line)?.fence ?? 0;
+    const floor = seen.has(fence) ? fence : Math.max(before, isExclusive ? mark.any : mark.exclusive);
+    marks.set(task.name, { exclusive: isExclusive ? fence : mark.exclusive, any: Math.max(mark.any, fence) });
+    if (fence > (highest.at(-1)?.fence ?? 0)) highest.push(hold);
+    seen.add(fence);
+    return fence > floor ? [] : `${ledger.describe(task, begin)} got ${fence} after ${floor}`;
+  });
+}
+
+export function findLosses(ledger: Ledger): readonly string[] {
+  return [...ledger.tasks.values()].flatMap((task) => {
+    const { form, ending, holds, result, instance } = task;
+    // A deploy asks a leader to stop.
+    const expectedFrom = instance.killed ?? (form === "elect" ? instance.stopping : undefined);
+    const signals = holds.flatMap(({ end }) => (end?.state === "signaled" ? end : []));
+    const loss = [...signals, ...(result?.code === "lock-lost" ? [result] : [])].find(
+      ({ line, ms }) => line < (expectedFrom?.line ?? Infinity) && !ledger.allows("losses", ms),
+    );
+    return loss === undefined || ending === "hang" ? [] : `${ledger.describe(task, loss)}: ${result?.detail}`;
+  });
+}
+
+/** A finished job must be recorded, unless its process was killed first or the cluster had an outage. */
+export function findRepeatedJobs(ledger: Ledger): readonly string[] {
+  const recorded = new Map<string, Task>();
+  return ledger.holds.flatMap(({ task, begin, end }) => {
+    if (task.form !== "once") return [];
+    const earlier = recorded.get(jobOf(task));
+    const { result, instance } = task;
+    const mayRepeat = result ? result.code !== "ok" && ledger.allows("losses", result.ms) : instance.killed;
+    if (end?.state === "finished" && !mayRepeat) recorded.set(jobOf(task), task);
+    return earlier
+      ? `${ledger.describe(task, begin)} repeated task ${earlier.id} of ${earlier.instance.id}`
+      : [];
+  });
+}
+
+/** A job call succeeds only if it has finished the job, or skips one that another call had finished. */
+export function findFalseSuccesses(ledger: Ledger): readonly string[] {
+  const finishedAt = new Map<string, number>();
+  for (const { task, end } of ledger.holds.toReversed())
+    if (task.form === "once" && end?.state === "finished") finishedAt.set(jobOf(task), end.line);
+  return [...ledger.tasks.values()].flatMap((task) => {
+    const { form, result, holds } = task;
+    if (form !== "once" || result?.code !== "ok") return [];
+    const isDone = holds[0]
+      ? holds[0].end?.state === "finished"
+      : (finishedAt.get(jobOf(task)) ?? Infinity) < result.line;
+    return isDone
+      ? []
+      : `${ledger.describe(task, result)} ${holds[0] ? "succeeded with" : "skipped"} an unfinished job`;
+  });
+}
+
+function jobOf({ name, key }: Task): string {
+  return `${name} ${key}`;
+}
+
+/** The share of calls that one node's faults may make fail. */
+const timeoutShareMax = 0.02;
+
+/** Finds the errors that no event explains. `findLosses` judges `lock-lost`. */
+export function findErrors(ledger: Ledger): readonly string[] {
+  let timeouts = 0;
+  const errors = [...ledger.tasks.values()].flatMap((task) => {
+    const { result, instance, holds, form, ending } = task;
+    if (result === undefined)
+      return holds[0] && !instance.killed ? `${ledger.describe(task, holds[0].begin)} never returned` : [];
+    const { code, detail, ms, line } = result;
+    if (["ok", "wait-timeout", "lock-lost"].includes(code) || (code === "failed" && ending === "fail"))
+      return [];
+    const isStopping = line > (instance.stopping?.line ?? Infinity);
+    if (code === "closed" && isStopping && (holds.length === 0 || form === "elect")) return [];
+    if (ledger.allows("rejections", ms)) return [];
+    if (!["unavailable", "indeterminate"].includes(code) || !ledger.allows("timeouts", ms))
+      return `${ledger.describe(task, result)}: ${code} ${detail}`;
+    timeouts++;
+    return [];
+  });
+  const { size } = ledger.tasks;
+  return timeouts > timeoutShareMax * size ? [...errors, `${timeouts} of ${size} calls timed out`] : errors;
+}
+
+/** In each healthy period, every replica gets a lock and every lock is granted, so none has leaked. */
+export function findStarvation(ledger: Ledger): readonly string[] {
+  const subjectsOf = ({ name, instance }: Task): readonly string[] => [name, instance.replica];
+  const subjects = [...new Set([...ledger.tasks.values()].flatMap(subjectsOf))];
+  const periods = [...ledger.events.values()].filter(({ name }) => name === "healthy");
+  return periods.flatMap(({ fromMs, toMs }, i) => {
+    const holds = ledger.holds.filter(({ begin }) => fromMs <= begin.ms && begin.ms <= toMs);
+    const served = new Set(holds.flatMap(({ task }) => subjectsOf(task)));
+    return subjects
+      .filter((one) => !served.has(one))
+      .map((one) => `no grant for ${one} in healthy period ${i + 1}`);
+  });
+}

@@ -1,0 +1,136 @@
+import { describe, expect, it } from "vitest";
+import * as checks from "./check-ledger.ts";
+import { compareHistory, compareJobs, compareStatistics } from "./check-reports.ts";
+import { Ledger } from "./ledger.ts";
+import { findGrowth } from "./resources.ts";
+
+/** `1 once` starts the instance `1` and sends it task 1. All tasks use one name. A line takes one second. */
+function ledgerOf(script: string) {
+  const ledger = new Ledger();
+  let ms = 0;
+  const add = (line: object) => ledger.add(JSON.stringify({ ...line, ms: (ms += 1_000) }));
+  for (const line of script.split("; ")) {
+    const [id = "", word = "", ending] = line.split(" ");
+    if (id === "later") ms += 60_000;
+    if (id === "later") add({ kind: "tick" });
+    else if (id === "event") add({ kind: "event", id: 0, name: ending ?? "fault", impact: word });
+    else if (id === "healed") add({ kind: "event-ended", id: 0 });
+    else if (["stopping", "killed", "exited"].includes(word)) add({ kind: word, id });
+    else if (["begin", "end", "result"].includes(word)) ledger.add(line);
+    else {
+      add({ kind: "started", id, replica: id, token: "app", isPrevious: false });
+      add({
+        kind: "task",
+        id: Number(id),
+        instance: id,
+        spec: { form: word, name: "a", key: "k", workMs: 1, ending },
+      });
+    }
+  }
+  return ledger;
+}
+
+const held = (form: string, id = 1, fence = id) => `${id} ${form}; ${id} begin ${fence}`;
+const ran = (end: string, result: string, id = 1) =>
+  `${held("once", id)}; ${id} end ${end}; ${id} result ${result}`;
+
+describe("the ledger's checks", () => {
+  it.each([
+    ["findConflicts", 0, `${held("exclusive")}; 1 end finished; ${held("exclusive", 2)}`],
+    ["findConflicts", 0, `${held("exclusive")}; 1 exited; ${held("exclusive", 2)}`],
+    ["findConflicts", 0, `${held("shared")}; ${held("shared", 2)}`],
+    ["findConflicts", 1, `${held("shared")}; ${held("exclusive", 2)}`],
+    ["findConflicts", 1, `event losses; ${held("elect")}; ${held("elect", 2)}`],
+    ["findConflicts", 1, `${held("once")}; 1 exited; ${held("once", 2)}; 1 end finished`],
+    ["findConflicts", 1, `${held("permit")}; ${held("permit", 2)}; ${held("permit", 3)}`],
+    ["findStaleFences", 0, `1 shared; ${held("shared", 2)}; 1 begin 1`],
+    ["findStaleFences", 1, `1 shared; ${held("shared", 2)}; 1 begin 2`],
+    ["findStaleFences", 1, `1 exclusive; ${held("shared", 2)}; 1 begin 1`],
+    ["findStaleFences", 1, `${held("permit", 1, 9)}; ${held("permit", 2)}`],
+    ["findLosses", 0, `event losses; healed; ${ran("signaled", "lock-lost")}`],
+    ["findLosses", 0, `${held("elect")}; 1 stopping; 1 end signaled`],
+    ["findLosses", 1, `event losses; healed; later; ${ran("signaled", "lock-lost")}`],
+    ["findLosses", 1, `event rejections; ${ran("finished", "lock-lost")}`],
+    ["findLosses", 1, `${held("once")}; 1 stopping; 1 end signaled`],
+    ["findRepeatedJobs", 0, `${ran("failed", "failed")}; ${held("once", 2)}`],
+    ["findRepeatedJobs", 0, `${held("once")}; 1 end finished; 1 killed; ${held("once", 2)}`],
+    ["findRepeatedJobs", 1, `event losses; ${ran("finished", "ok")}; ${held("once", 2)}`],
+    ["findRepeatedJobs", 1, `${ran("finished", "not-recorded")}; ${held("once", 2)}`],
+    ["findFalseSuccesses", 0, `${ran("finished", "ok")}; 2 once; 2 result ok`],
+    ["findFalseSuccesses", 1, ran("signaled", "ok")],
+    ["findFalseSuccesses", 1, `${ran("failed", "failed")}; 2 once; 2 result ok`],
+    ["findErrors", 0, "1 once; 1 stopping; 1 result closed"],
+    ["findErrors", 1, `${held("once")}; 1 stopping; 1 result closed`],
+    ["findErrors", 1, "event timeouts; 1 once; 1 result unauthenticated"],
+    ["findErrors", 1, "event timeouts; 1 once; 1 result unavailable"],
+    ["findErrors", 1, held("once")],
+    ["findStarvation", 0, `event none healthy; ${held("once")}`],
+    ["findStarvation", 1, `${held("once")}; event none healthy; ${held("once", 2)}`],
+  ] as const)("%s finds %i in: %s", (check, count, script) => {
+    expect(checks[check](ledgerOf(script))).toHaveLength(count);
+  });
+});
+
+describe("the comparisons with the ledger", () => {
+  const ledger = ledgerOf(`${ran("finished", "ok")}; ${ran("failed", "failed", 2)}`);
+
+  it("find missing, duplicate, invented and wrong history records", () => {
+    const record = (fence: number, outcome: string) => ({
+      fence,
+      outcome,
+      jobKey: "k",
+      token: "app",
+      resources: [{ lock: "a" }],
+    });
+    const [first, second] = [record(1, "succeeded"), record(2, "failed")];
+    const compare = (items: object[], gaps: object[] = []) =>
+      compareHistory(ledger, [{ items, gaps, omitted: 0 }] as never).join();
+
+    expect(compare([first, second])).toBe("");
+    expect(compare([first])).toContain("has no record");
+    expect(compare([first], [{ to: "2030-01-01" }])).toContain("gaps hide 1 of 2");
+    expect(compare([first, second, second])).toContain("duplicate");
+    expect(compare([first, second, record(3, "succeeded")])).toContain("no application ran");
+    expect(compare([first, record(2, "succeeded")])).toContain("ended as failed");
+  });
+
+  it("find totals that are off by one", () => {
+    const compare = (row: object) =>
+      compareStatistics(ledger, { items: [{ name: "a", holds: 2, failures: 1, ...row }], gaps: [] } as never);
+
+    expect(compare({})).toEqual([]);
+    for (const row of [{ holds: 1 }, { holds: 3 }, { failures: 0 }, { failures: 2 }, { live: 1 }])
+      expect(compare(row)).toHaveLength(1);
+  });
+
+  it("find a job with other runs or another state", () => {
+    const runs = [{ outcome: "failed" }, { outcome: "succeeded" }];
+    const compare = (job: object) =>
+      compareJobs(ledger, [{ name: "a", state: "failing", failures: 1, runs, ...job }] as never);
+
+    expect(compare({})).toEqual([]);
+    for (const job of [{ name: "b" }, { state: "ok" }, { failures: 2 }, { runs: runs.slice(1) }])
+      expect(compare(job)).toHaveLength(1);
+  });
+});
+
+describe("findGrowth", () => {
+  it.each(["memoryMiB", "threads", "descriptors"])(
+    "tells a leak of %s from a warm-up and from bursts",
+    (field) => {
+      const check = (valueAt: (second: number) => number) => {
+        const samples = Array.from({ length: 1_800 }, (_, i) => ({
+          memoryMiB: 1,
+          threads: 1,
+          descriptors: 1,
+          [field]: valueAt(i),
+        }));
+        return findGrowth(new Map([["go", samples]]));
+      };
+
+      expect(check((second) => Math.min(second, 300))).toEqual([]);
+      expect(check((second) => (second % 100 < 90 ? 20 : second))).toEqual([]);
+      expect(check((second) => 20 + second / 30)).toHaveLength(1);
+    },
+  );
+});

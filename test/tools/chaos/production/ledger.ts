@@ -1,0 +1,152 @@
+/**
+ * Parses the ledger (README.md). All processes append to one file, so the order of its lines is the order of
+ * events, and mutual exclusion is checked without a clock. Times only relate a task to the events around it.
+ */
+import { present, unreachable } from "../../../../src/base/assert.ts";
+
+export interface Point {
+  readonly line: number;
+  /** The wall time of the controller's last line. */
+  readonly ms: number;
+}
+
+export type Form = "exclusive" | "shared" | "permit" | "once" | "elect";
+
+export interface TaskSpec {
+  readonly form: Form;
+  readonly name: string;
+  readonly workMs: number;
+  /** For a job. One that hangs exceeds its maximum hold time. */
+  readonly key?: string;
+  readonly ending?: "succeed" | "fail" | "hang";
+}
+
+/** The worst that an event may cause. Each level includes those before it. */
+export const impacts = ["none", "timeouts", "rejections", "losses"] as const;
+export type Impact = (typeof impacts)[number];
+
+export type ControllerLine =
+  | { readonly kind: "tick" }
+  | {
+      readonly kind: "started";
+      readonly id: string;
+      readonly replica: string;
+      readonly token: string | undefined;
+      readonly isPrevious: boolean;
+    }
+  | { readonly kind: "stopping" | "killed" | "exited"; readonly id: string }
+  | { readonly kind: "task"; readonly id: number; readonly instance: string; readonly spec: TaskSpec }
+  | { readonly kind: "event"; readonly id: number; readonly name: string; readonly impact: Impact }
+  | { readonly kind: "event-ended"; readonly id: number };
+
+/** One process of an application. */
+export interface Instance {
+  readonly id: string;
+  readonly replica: string;
+  readonly token: string | undefined;
+  /** True if it uses the release that the run upgrades from. */
+  readonly isPrevious: boolean;
+  stopping?: Point;
+  killed?: Point;
+  exited?: Point;
+}
+
+export interface Task extends TaskSpec {
+  readonly id: number;
+  readonly instance: Instance;
+  readonly sent: Point;
+  /** Only an election can have several. */
+  readonly holds: Hold[];
+  result?: Point & { readonly code: string; readonly detail: string };
+}
+
+export interface Hold {
+  readonly task: Task;
+  readonly fence: number;
+  readonly begin: Point;
+  /** The state is `finished`, `failed` or `signaled`. */
+  end?: Point & { readonly state: string };
+}
+
+export interface Period {
+  readonly name: string;
+  readonly impact: Impact;
+  readonly fromMs: number;
+  toMs: number;
+}
+
+/** The default TTL. An event's effects can surface this much later. */
+export const ttlMs = 15_000;
+export const semaphoreCapacity = 2;
+
+export class Ledger {
+  readonly instances = new Map<string, Instance>();
+  readonly tasks = new Map<number, Task>();
+  readonly events = new Map<number, Period>();
+  /** In the order in which they began. */
+  readonly holds: Hold[] = [];
+  #line = 0;
+  #ms = 0;
+
+  add(line: string): void {
+    this.#line++;
+    if (line.startsWith("{")) return this.#addControllerLine(JSON.parse(line));
+    const [id, verb, value = "", ...detail] = line.split(" ");
+    const task = present(this.tasks.get(Number(id)), `the task of "${line}"`);
+    const at = { line: this.#line, ms: this.#ms };
+    if (verb === "begin") {
+      const hold = { task, fence: Number(value), begin: at };
+      task.holds.push(hold);
+      this.holds.push(hold);
+    } else if (verb === "end") {
+      // A shell that is signaled as it starts has begun nothing.
+      const hold = task.holds.at(-1);
+      if (hold !== undefined) hold.end ??= { ...at, state: value };
+    } else if (verb === "result") task.result = { ...at, code: value, detail: detail.join(" ") };
+    else throw new Error(`invalid ledger line: ${line}`);
+  }
+
+  #addControllerLine(line: ControllerLine & { readonly ms: number }): void {
+    this.#ms = line.ms;
+    const at = { line: this.#line, ms: line.ms };
+    switch (line.kind) {
+      case "tick":
+        break;
+      case "started":
+        this.instances.set(line.id, line);
+        break;
+      case "stopping":
+      case "killed":
+      case "exited":
+        present(this.instances.get(line.id), line.id)[line.kind] = at;
+        break;
+      case "task": {
+        const instance = present(this.instances.get(line.instance), line.instance);
+        this.tasks.set(line.id, { ...line.spec, id: line.id, instance, sent: at, holds: [] });
+        break;
+      }
+      case "event":
+        this.events.set(line.id, { name: line.name, impact: line.impact, fromMs: line.ms, toMs: Infinity });
+        break;
+      case "event-ended":
+        present(this.events.get(line.id), "the event").toMs = line.ms;
+        break;
+      default:
+        unreachable(line);
+    }
+  }
+
+  /** Returns true if an event with at least this impact was in progress at that time, or had just ended. */
+  allows(impact: Impact, ms: number): boolean {
+    return this.#eventsAround(ms).some((event) => impacts.indexOf(event.impact) >= impacts.indexOf(impact));
+  }
+
+  describe({ id, instance, form, name, key }: Task, { line, ms }: Point): string {
+    const events = new Set(this.#eventsAround(ms).map((event) => event.name));
+    return `line ${line}, task ${id} (${instance.id}: ${form} ${name}${key ? ` ${key}` : ""}; around ${[...events].join(", ")})`;
+  }
+
+  #eventsAround(ms: number): readonly Period[] {
+    return [...this.events.values()].filter(({ fromMs, toMs }) => fromMs <= ms && ms <= toMs + ttlMs);
+  }
+}

@@ -1,0 +1,136 @@
+/** One replica of an application: a process that deploys and crashes replace, and that is sent tasks. */
+import { present } from "../../../../src/base/assert.ts";
+import { find } from "../../../interop/programs.ts";
+import type { Task, TaskSpec } from "./ledger.ts";
+import type { LedgerFile } from "./ledger-file.ts";
+import { applications, type Installation, type Language } from "./releases.ts";
+import { credentials, type Site } from "./site.ts";
+import { type Started, within } from "./workspace.ts";
+
+export interface ReplicaOptions {
+  readonly client: Language | "redis" | "zookeeper";
+  /** An external replica trusts only nginx's CA, so it can follow no redirect. */
+  readonly isExternal: boolean;
+  /** After the upgrade, no event restarts it. */
+  readonly isLongLived: boolean;
+}
+
+interface Context {
+  readonly site: Site;
+  readonly file: LedgerFile;
+  readonly report: (violation: string) => void;
+}
+
+/** Longer than an outage and a shutdown's deadline together. */
+const stopLimitMs = 90_000;
+
+export class Replica {
+  readonly name: string;
+  readonly options: ReplicaOptions;
+  readonly #context: Context;
+  #process: (Started & { readonly id: string; readonly tasks: Task[] }) | undefined;
+  #starts = 0;
+
+  constructor(options: ReplicaOptions, context: Context) {
+    this.name = `${options.client}${options.isExternal ? "-external" : ""}`;
+    this.options = options;
+    this.#context = context;
+  }
+
+  /** False for Redis and ZooKeeper clients, which take one exclusive lock at a time. */
+  get isNative(): boolean {
+    return this.options.client !== "redis" && this.options.client !== "zookeeper";
+  }
+
+  get pid(): number | undefined {
+    return this.#process?.child.pid;
+  }
+
+  start(installation: Installation): void {
+    const { site, file, report } = this.#context;
+    const id = `${this.name}-${++this.#starts}`;
+    const isPrevious = installation === site.previous;
+    const { command, environment, token } = this.#setUp(installation, isPrevious);
+    file.write({ kind: "started", id, replica: this.name, token, isPrevious });
+    const started = site.workspace.start(this.name, command, {
+      cwd: installation.directory,
+      environment,
+      stdout: file.descriptor,
+    });
+    this.#process = { ...started, id, tasks: [] };
+    void started.exit.then((exit) => {
+      file.write({ kind: "exited", id });
+      if (this.#process?.id !== id) return;
+      this.#process = undefined;
+      report(`${id} exited with ${exit}; see ${this.name}.log`);
+    });
+  }
+
+  #setUp({ commands }: Installation, isPrevious: boolean) {
+    const { site } = this.#context;
+    const { client, isExternal } = this.options;
+    if (client === "redis" || client === "zookeeper") {
+      const addresses = client === "redis" ? site.addresses : site.bridges.keys();
+      const command = [
+        present(find("python3"), "Python"),
+        `${applications}/migrated.py`,
+        client,
+        ...addresses,
+      ];
+      return {
+        command,
+        environment: credentials(site, "redis.token"),
+        token: client === "redis" ? undefined : client,
+      };
+    }
+    const hasTokenFunction = !isExternal && !isPrevious && client !== "cli";
+    const environment = {
+      HOLDFAST_ENDPOINTS: site.nginxUrl,
+      HOLDFAST_CA: site.workspace.path(isExternal ? "public-ca.crt" : "both-ca.crt"),
+      [hasTokenFunction ? "TOKEN_SOURCE" : "HOLDFAST_TOKEN_FILE"]: site.workspace.path(`${client}.jwt`),
+    };
+    return { command: commands[client], environment, token: `app.${client}` };
+  }
+
+  /** Resolves when the task has a result or its process has exited. Does nothing while no process runs. */
+  async perform(spec: TaskSpec): Promise<void> {
+    if (this.#process === undefined) return;
+    const { file } = this.#context;
+    const id = file.ledger.tasks.size + 1;
+    file.write({ kind: "task", id, instance: this.#process.id, spec });
+    const task = present(file.ledger.tasks.get(id), "the task");
+    this.#process.tasks.push(task);
+    const { form, name, key = "-", workMs, ending = "succeed" } = spec;
+    const maxHoldMs = ending === "hang" ? 2_000 : 600_000;
+    this.#process.child.stdin?.write(`${id} ${form} ${name} ${key} ${workMs} ${maxHoldMs} ${ending}\n`);
+    await within(Infinity, () => task.result ?? task.instance.exited);
+  }
+
+  /** Sends SIGTERM. With `isDrained`, first waits for all tasks but elections, for a client that cannot. */
+  async stop({ isDrained }: { readonly isDrained: boolean }): Promise<void> {
+    const { file, report } = this.#context;
+    if (this.#process === undefined) return;
+    const { id, tasks, child, kill } = this.#process;
+    this.#process = undefined;
+    if (
+      isDrained &&
+      !(await within(stopLimitMs, () => tasks.every(({ form, result }) => result || form === "elect")))
+    )
+      report(`a call of ${id} hangs`);
+    file.write({ kind: "stopping", id });
+    child.kill("SIGTERM");
+    if (!(await within(stopLimitMs, () => file.ledger.instances.get(id)?.exited)))
+      report(`${id} did not exit within ${stopLimitMs} ms of SIGTERM`);
+    else if (![0, 143, "SIGTERM"].includes(child.exitCode ?? child.signalCode ?? 0))
+      report(`${id} exited with ${child.exitCode ?? child.signalCode} after SIGTERM; see ${this.name}.log`);
+    await kill();
+  }
+
+  async kill(): Promise<void> {
+    if (this.#process === undefined) return;
+    const { id, kill } = this.#process;
+    this.#process = undefined;
+    this.#context.file.write({ kind: "killed", id });
+    await kill();
+  }
+}

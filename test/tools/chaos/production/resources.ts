@@ -1,0 +1,60 @@
+/** Samples the memory, threads and descriptors of processes, and checks that they level off. Linux only. */
+import { readdirSync, readFileSync } from "node:fs";
+
+export interface Usage {
+  readonly memoryMiB: number;
+  readonly threads: number;
+  readonly descriptors: number;
+}
+
+export const sampleEveryMs = 1_000;
+
+/** Returns undefined if the process has exited. */
+export function usageOf(pid: number | undefined): Usage | undefined {
+  try {
+    const status = readFileSync(`/proc/${pid}/status`, "utf8");
+    const [, kiB, threads] = /VmRSS:\s*(\d+).*Threads:\s*(\d+)/s.exec(status) ?? [];
+    const descriptors = readdirSync(`/proc/${pid}/fd`).length;
+    return kiB
+      ? { memoryMiB: Math.round(Number(kiB) / 1_024), threads: Number(threads), descriptors }
+      : undefined;
+  } catch {
+    return undefined;
+  }
+}
+
+/** Includes the process's children, such as a node's snapshot process. */
+export function totalMemoryMiB(pid: number | undefined): number {
+  let children: readonly number[] = [];
+  try {
+    children = readFileSync(`/proc/${pid}/task/${pid}/children`, "utf8").split(" ").map(Number);
+  } catch {
+    // The process has exited.
+  }
+  return [pid, ...children].reduce((sum: number, each) => sum + (usageOf(each)?.memoryMiB ?? 0), 0);
+}
+
+/**
+ * How long a process must run to be judged, and by how much it may grow. Heaps take minutes to warm up, and a
+ * node that becomes the leader takes over the clients' connections.
+ */
+const limits = [
+  { field: "memoryMiB", samplesMin: 900, growthMax: (before: number) => 8 + 0.1 * before },
+  { field: "threads", samplesMin: 90, growthMax: () => 8 },
+  { field: "descriptors", samplesMin: 90, growthMax: (_: number, isNode: boolean) => (isNode ? 120 : 16) },
+] as const;
+
+/** A leak raises the minimum at the end of a process's life above the maximum of its first half. */
+export function findGrowth(series: ReadonlyMap<string, readonly Usage[]>): readonly string[] {
+  return [...series].flatMap(([name, samples]) =>
+    limits.flatMap(({ field, samplesMin, growthMax }) => {
+      if (samples.length < samplesMin) return [];
+      const values = samples.map((sample) => sample[field]);
+      const before = Math.max(...values.slice(0, values.length / 2));
+      const after = Math.min(...values.slice(-values.length / 8));
+      return after - before > growthMax(before, name.startsWith("node "))
+        ? `${name}: ${field} grew from ${before} to ${after}`
+        : [];
+    }),
+  );
+}

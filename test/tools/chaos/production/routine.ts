@@ -1,0 +1,136 @@
+/** Routine events, each done as the manual says. None may cost a lock. */
+import { rmSync } from "node:fs";
+import { present } from "../../../../src/base/assert.ts";
+import { pause } from "../../../support/wait.ts";
+import { shuffled } from "../schedule.ts";
+import type { ScheduledEvent } from "./events.ts";
+import { jwtLifetimeMs } from "./issuer.ts";
+import { deployBridge, publishCa, type Site } from "./site.ts";
+import { within } from "./workspace.ts";
+
+export async function checkReady({ members }: Site): Promise<void> {
+  const unready = await members.unready(45_000);
+  if (unready.length > 0) throw new Error(`not ready: ${unready.map(({ id }) => id).join(", ")}`);
+}
+
+export const upgradeNodes: ScheduledEvent = {
+  name: "upgrade-nodes",
+  impact: "none",
+  async run({ site }, random) {
+    for (const member of shuffled(site.members.all, random)) {
+      if (!(await member.terminate())) throw new Error(`${member.id} ignored SIGTERM`);
+      member.build = site.candidate.server;
+      member.start();
+      await checkReady(site);
+      await pause(random.between(2_000, 4_000));
+    }
+  },
+};
+
+export const upgradeClients: ScheduledEvent = {
+  name: "upgrade-clients",
+  impact: "none",
+  async run({ site, replicas }) {
+    const upgrades = replicas
+      .filter(({ isNative }) => isNative)
+      .map(async (replica) => {
+        await replica.stop({ isDrained: true });
+        replica.start(site.candidate);
+      });
+    for (const address of site.bridges.keys()) {
+      await deployBridge(site, address, site.candidate);
+      await pause(3_000);
+    }
+    await Promise.all(upgrades);
+  },
+};
+
+export const deploy: ScheduledEvent = {
+  name: "deploy",
+  impact: "none",
+  async run({ site, replicas }, random) {
+    const deploys = replicas
+      .filter(({ options }) => !options.isLongLived)
+      .map(async (replica) => {
+        await pause(random.between(0, 3_000));
+        const stopped = replica.stop({ isDrained: false });
+        // The new process starts while the old one drains.
+        replica.start(site.candidate);
+        await stopped;
+      });
+    await Promise.all(deploys);
+  },
+};
+
+export const restartBridge: ScheduledEvent = {
+  name: "restart-bridge",
+  impact: "none",
+  run: ({ site }) => deployBridge(site, present([...site.bridges.keys()][0], "a bridge"), site.candidate),
+};
+
+export const reloadNginx: ScheduledEvent = {
+  name: "reload-nginx",
+  impact: "none",
+  run: async ({ site }) => void site.nginx.child.kill("SIGHUP"),
+};
+
+export const backUp: ScheduledEvent = {
+  name: "backup",
+  impact: "none",
+  async run({ site: { admin, workspace } }) {
+    await admin(
+      "cluster",
+      "backup",
+      workspace.directory,
+      "--keep",
+      "2",
+      "--token-file",
+      workspace.path("backup.token"),
+    );
+  },
+};
+
+export const renewCertificates: ScheduledEvent = {
+  name: "renew-certificates",
+  impact: "none",
+  run: ({ site }) => site.longLived.command("cert", "--renew"),
+};
+
+export const rotateCa: ScheduledEvent = {
+  name: "rotate-ca",
+  impact: "none",
+  async run({ site }) {
+    for (let round = 0; round < 3; round++) {
+      await site.longLived.command("cert", "--rotate");
+      publishCa(site.workspace);
+      // Nodes reread their folder every ten seconds.
+      if (round < 2) await pause(12_000);
+    }
+  },
+};
+
+export const rotateIssuerKey: ScheduledEvent = {
+  name: "rotate-issuer-key",
+  // A new process has no earlier JWT, and nodes fetch keys at most every ten seconds.
+  impact: "timeouts",
+  async run({ site }) {
+    site.issuer.rotate();
+    // The next rotation withdraws the old key.
+    await pause(jwtLifetimeMs);
+  },
+};
+
+export const replaceMember: ScheduledEvent = {
+  name: "replace-member",
+  impact: "timeouts",
+  async run({ site: { members, longLived, admin } }, random) {
+    const member = random.pick(members.all.filter((one) => one !== longLived));
+    await member.kill();
+    rmSync(member.node.dataPath, { recursive: true });
+    await member.init("--join");
+    member.start();
+    await within(30_000, async () => (await (await members.currentLeader())?.view())?.joining?.length);
+    await admin("cluster", "replace", member.id);
+    return member.id;
+  },
+};

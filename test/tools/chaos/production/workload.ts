@@ -1,0 +1,96 @@
+/** Decides what the applications do. All languages contend for the same locks, permits, elections and jobs. */
+import { createPrng, type Prng } from "../../../../src/base/prng.ts";
+import { pause } from "../../../support/wait.ts";
+import { shuffled } from "../schedule.ts";
+import type { TaskSpec } from "./ledger.ts";
+import type { Replica } from "./replica.ts";
+
+const locks = ["app/stock", "app/prices", "app/accounts", "app/mail"];
+const jobs = ["app/cron/report", "app/cron/export"];
+/** Fails or stops only when an event says so. */
+export const alertedJob = "app/cron/backup";
+
+export class Workload {
+  /** While false, some runs of the jobs fail or hang. */
+  isHealthy = false;
+  alertedJobState: "succeed" | "fail" | "stopped" = "succeed";
+  readonly #seed: number;
+  readonly #replicas: readonly Replica[];
+  #isStopped = false;
+  #keys = 0;
+
+  constructor(seed: number, replicas: readonly Replica[]) {
+    this.#seed = seed;
+    this.#replicas = replicas;
+  }
+
+  start(): void {
+    for (const replica of this.#replicas) {
+      const { name, isNative, options } = replica;
+      const repeat = (stream: string, pauseMs: number, next: (random: Prng) => TaskSpec): void =>
+        void this.#repeat(`${name} ${stream}`, pauseMs, (random) => replica.perform(next(random)));
+      if (!isNative) {
+        repeat("locks", 600, (random) => ({ form: "exclusive", name: random.pick(locks), workMs: 50 }));
+        continue;
+      }
+      // The CLI starts a process for each task.
+      if (options.client === "cli") repeat("locks", 6_000, shortTask);
+      else
+        void this.#repeat(`${name} locks`, 2_000, (random) =>
+          Promise.all(
+            Array.from({ length: random.pick([1, 1, 2, 8]) }, () => replica.perform(shortTask(random))),
+          ),
+        );
+      // Nearly always held, so that no lost session goes unnoticed.
+      repeat("shard", 200, (random) => ({
+        form: "exclusive",
+        name: `app/shard/${name}`,
+        workMs: random.between(3_000, 7_000),
+      }));
+      repeat("election", 500, (random) => ({
+        form: "elect",
+        name: "app/leader",
+        workMs: random.between(1_000, 8_000),
+      }));
+    }
+    for (const name of [...jobs, alertedJob])
+      void this.#repeat(name, 2_000, (random) => this.#runJob(name, random));
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+  }
+
+  async #repeat(stream: string, pauseMs: number, action: (random: Prng) => Promise<unknown>): Promise<void> {
+    const random = createPrng(this.#seed, stream);
+    while (!this.#isStopped) {
+      await action(random);
+      await pause(random.between(pauseMs / 2, 1.5 * pauseMs));
+    }
+  }
+
+  /** Starts the same run on three replicas, as cron does on several hosts. */
+  async #runJob(name: string, random: Prng): Promise<void> {
+    const key = `run-${++this.#keys}`;
+    const hosts = shuffled(
+      this.#replicas.filter(({ isNative, pid }) => isNative && pid),
+      random,
+    ).slice(0, 3);
+    const runs = hosts.map((replica) => {
+      const drawn = random.pick(["succeed", "succeed", "succeed", "fail", "hang"] as const);
+      const ending = name === alertedJob ? this.alertedJobState : this.isHealthy ? "succeed" : drawn;
+      const workMs = ending === "hang" ? 60_000 : random.between(200, 1_500);
+      return ending === "stopped" ? undefined : replica.perform({ form: "once", name, key, workMs, ending });
+    });
+    await Promise.all(runs);
+  }
+}
+
+function shortTask(random: Prng): TaskSpec {
+  const form = random.pick(["exclusive", "exclusive", "shared", "permit"] as const);
+  return {
+    form,
+    name: form === "permit" ? "app/pool" : random.pick(locks),
+    workMs: random.between(1, form === "exclusive" ? 100 : 300),
+  };
+}
