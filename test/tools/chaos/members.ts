@@ -289,16 +289,18 @@ export class Members {
   }
 
   async #bootstrap(addresses: readonly MemberPorts[], config: ClusterConfig): Promise<void> {
-    const direct = ({ peerPort }: MemberPorts) => `127.0.0.1:${peerPort}`;
-    for (const self of addresses) this.#write(self, addresses, direct, config);
+    const advertised = ({ id }: MemberPorts) => this.network.peerAddress("bootstrap", id);
+    for (const self of addresses) this.#write(self, addresses, advertised, config);
     if (config.security !== undefined) await this.all[0]?.command("cert");
     await Promise.all(this.all.map((member) => member.init()));
     for (const member of this.all) member.start();
     await this.leader();
     await Promise.all(this.all.map((member) => member.terminate()));
     for (const self of addresses) {
+      // After a failed dial, a node tries the advertised address, which would bypass every later link fault.
+      this.network.blockDial("bootstrap", self.id);
       const seen = (other: MemberPorts) =>
-        other === self ? direct(self) : this.network.peerAddress(self.id, other.id);
+        other === self ? advertised(self) : this.network.peerAddress(self.id, other.id);
       this.#write(self, addresses, seen, config);
     }
     for (const member of this.all) member.start();

@@ -18,7 +18,7 @@ export type Undo = () => void;
 export class Network {
   readonly #ids: readonly string[];
   readonly #valves = new Map<string, Valve>();
-  /** Keyed by `dialer>target`. The dialer name for clients is `clients`. */
+  /** Keyed by `dialer>target`. A dialer is a member, `clients`, or `bootstrap` for all initial members. */
   readonly #proxies = new Map<string, Proxy>();
 
   private constructor(ids: readonly string[]) {
@@ -29,6 +29,7 @@ export class Network {
     const network = new Network(members.map(({ id }) => id));
     for (const { id, peerPort, httpPort } of members) {
       for (const other of members) if (other.id !== id) await network.#add(other.id, id, peerPort);
+      await network.#add("bootstrap", id, peerPort);
       await network.#add("clients", id, httpPort);
     }
     return network;
