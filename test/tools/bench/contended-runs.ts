@@ -38,7 +38,7 @@ export function contendedSteps(
   return [
     {
       title: `${workload}, starting and warming up the cluster`,
-      seconds: 3 + (warmupMs + clusterWarmupMs) / 1_000,
+      seconds: 3 + ((1 + besideCount) * (warmupMs + clusterWarmupMs)) / 1_000,
     },
     ...Array.from({ length: rounds }, (_, round) =>
       (["each", "one"] as const).map((connections) => ({
@@ -69,8 +69,10 @@ export async function runContendedWindows(
     progress.note(formatWindow(row));
     return row;
   };
-  await measure("one", 0);
+  await measure("each", 0);
   const supported = [...theirs].filter(([{ workloads }]) => workloads.includes(workload));
+  for (const [system] of supported)
+    await system.measure({ workload, ...parameters[workload], warmupMs, windowMs: plan.clusterWarmupMs }, 0);
   for (const [system] of theirs)
     if (!system.workloads.includes(workload)) progress.note(`${system.name} does not support ${workload}`);
   for (let round = 1; round <= plan.rounds; round++) {

@@ -118,10 +118,10 @@ function pairsSize({ windows }: BenchResult): readonly string[] {
 
 function sustainedSize({ sustained = [] }: BenchResult): readonly string[] {
   const ours = sustained.find(({ system }) => system === "Holdfast");
-  const last = ours?.memory.at(-1);
-  if (ours === undefined || last === undefined) return [];
+  if (ours === undefined) return [];
+  const peak = Math.max(...ours.memory.map(({ peakBytes }) => peakBytes));
   return [
-    `| ${ours.clients} clients for ${ours.memory.length} minutes | ${mib(last.medianBytes)} of memory in the last minute | \`--only W10\` |`,
+    `| ${ours.clients} clients for ${ours.memory.length} minutes | a peak of ${mib(peak)} of memory | \`--only W10\` |`,
   ];
 }
 

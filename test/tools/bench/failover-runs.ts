@@ -66,10 +66,9 @@ export async function runFailovers(
   for (const each of failoverRounds(plan)) {
     const { name, fault } = each;
     progress.begin();
-    const warmupMs = plan.isQuick ? 1_000 : name === "Holdfast" ? 2_000 : drivers.has(name) ? 1_000 : 5_000;
+    const warmupMs = plan.isQuick ? 1_000 : 3_000;
     const driver =
-      drivers.get(name) ??
-      (await startBeside(name, driverCommand({ name, data, warmupMs: 0 }, plan.isolation), cleanUps));
+      drivers.get(name) ?? (await startBeside(name, driverCommand({ name, data }, plan.isolation), cleanUps));
     drivers.set(name, driver);
     const repetition = await driver.failOver({
       workload: "W4",

@@ -145,7 +145,7 @@ async function measure(options: BenchOptions, { args, root, cleanUps }: Context)
     progress.begin();
     const command: Command =
       other.command === undefined
-        ? driverCommand({ name: other.name, data, warmupMs: options.clusterWarmupMs })
+        ? driverCommand({ name: other.name, data })
         : ["/bin/sh", "-c", other.command];
     const system = await startBeside(other.name, command, cleanUps);
     theirs.set(system, []);

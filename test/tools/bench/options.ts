@@ -91,7 +91,7 @@ Ctrl-C stops all processes and removes their files.
 
 A --beside COMMAND is started once, in a shell, and exchanges JSON lines. Output lines that do not start with { are ignored.
 
-  1. Once its servers are warmed up, it prints {"description":"3 nodes, …","version":"3.8.0","workloads":["W1a","W2"]}.
+  1. Once its servers are ready, it prints {"description":"3 nodes, …","version":"3.8.0","workloads":["W1a","W2"]}.
      If workloads is omitted, only W1a is requested.
   2. For each window it reads {"workload":"W1a","clients":64,"warmupMs":2000,"windowMs":8000}. It runs that many clients, each
      acquiring and releasing its own lock. In W2 they contend for one lock, and in W3 for a semaphore with the given permits.
@@ -151,7 +151,7 @@ export function parseOptions(args: readonly string[]): BenchOptions {
     speaksTls: values.tls,
     warmupMs: isQuick ? 1_000 : 2_000,
     windowMs,
-    clusterWarmupMs: isQuick ? 3_000 : 8_000,
+    clusterWarmupMs: isQuick ? 3_000 : 20_000,
     out: values.out,
     data: values.data,
     beside,

@@ -7,7 +7,7 @@ import { join, resolve } from "node:path";
 import { parseArgs } from "node:util";
 import { BenchCluster, type ClusterOptions } from "./cluster.ts";
 import { formatWindow, measureWindow, type WindowPlan } from "./pairs-runs.ts";
-import { CleanUps } from "./processes.ts";
+import { CleanUps, processTreeOf } from "./processes.ts";
 
 type Variant = Pick<ClusterOptions, "keepsHistory" | "isProxied" | "program">;
 
@@ -32,13 +32,17 @@ export async function comparePaired(args: string[]): Promise<void> {
     const variants = variantsOf(what);
     const subject = await BenchCluster.start({ ...options, ...variants[0] });
     const baseline = await BenchCluster.start({ ...options, ...variants[1] });
+    for (const cluster of [subject, baseline])
+      options.cleanUps.add(async () => signalSnapshots(cluster, "SIGCONT"));
     const ratios: number[] = [];
     // Round 0 only warms up.
     for (let round = 0; round <= Number(rounds); round++) {
       let ratio = 1;
       for (const cluster of round % 2 === 0 ? [subject, baseline] : [baseline, subject]) {
         const plan = { ...load, round, warmupMs: 1_000, windowMs: Number(seconds) * 1_000 };
+        signalSnapshots(cluster, "SIGCONT");
         const row = await measureWindow(cluster, options, plan);
+        signalSnapshots(cluster, "SIGSTOP");
         ratio *= cluster === subject ? row.pairsPerSecond : 1 / row.pairsPerSecond;
         console.log(`round ${round}, ${cluster === subject ? "subject " : "baseline"}: ${formatWindow(row)}`);
       }
@@ -48,5 +52,16 @@ export async function comparePaired(args: string[]): Promise<void> {
     console.log(`subject/baseline: median ${sorted[sorted.length >> 1]} of ${sorted.join(" ")}`);
   } finally {
     await options.cleanUps.runAll();
+  }
+}
+
+/** A snapshot process that kept running would slow the other cluster's window instead of its own. */
+function signalSnapshots({ pids }: BenchCluster, signal: NodeJS.Signals): void {
+  for (const pid of pids.flatMap((node) => processTreeOf(node).slice(1))) {
+    try {
+      process.kill(pid, signal);
+    } catch {
+      // It has just exited.
+    }
   }
 }

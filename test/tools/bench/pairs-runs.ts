@@ -21,7 +21,7 @@ export interface PairsPlan {
   readonly rounds: number;
   readonly warmupMs: number;
   readonly windowMs: number;
-  /** How long a new cluster runs under load before its first window. */
+  /** How long each system runs under load before its first window of a workload. */
   readonly clusterWarmupMs: number;
 }
 
@@ -46,7 +46,7 @@ export function pairsSteps(plan: PairsPlan, beside: readonly string[]): readonly
   return plan.clients.flatMap((clients) => [
     {
       title: `W1a, ${clients} clients: starting and warming up the cluster`,
-      seconds: 3 + (plan.warmupMs + plan.clusterWarmupMs) / 1_000,
+      seconds: 3 + ((1 + beside.length) * (plan.warmupMs + plan.clusterWarmupMs)) / 1_000,
     },
     ...Array.from({ length: plan.rounds }, (_, round) => [
       { title: `W1a, ${clients} clients, window ${round + 1} of ${plan.rounds}`, seconds: windowSeconds },
@@ -74,13 +74,9 @@ export async function runPairsWindows(
   for (const clients of plan.clients) {
     progress.begin();
     const cluster = await BenchCluster.start(options);
-    await measureWindow(cluster, options, {
-      ...plan,
-      windowMs: plan.clusterWarmupMs,
-      clients: warmingClients,
-      via: "net",
-      round: 0,
-    });
+    const warmup = { clients: warmingClients, warmupMs: plan.warmupMs, windowMs: plan.clusterWarmupMs };
+    await measureWindow(cluster, options, { ...warmup, via: "net", round: 0 });
+    for (const system of theirs.keys()) await system.measure({ ...warmup, workload: "W1a" }, 0);
     for (let round = 1; round <= plan.rounds; round++) {
       progress.begin();
       const row = await measureWindow(cluster, options, { ...plan, clients, via: "net", round });

@@ -126,7 +126,7 @@ export function headlinesOf(result: BenchResult): string | undefined {
   ].join("\n");
 }
 
-/** Returns the README's line on memory, from the last minute of W10. */
+/** Returns the README's line on memory, from W10. */
 export function memoryHeadlineOf({ sustained = [] }: BenchResult): string {
   const [ours, ...others] = sustained
     .filter(({ system }) => !isUnreplicated(system))

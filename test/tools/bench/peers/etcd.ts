@@ -18,7 +18,6 @@ export const etcd: System = {
     "golang-go": "go",
     "golang-etcd-server-dev": join(goPath, "src/go.etcd.io/etcd/clientv3"),
   },
-  warmupFactor: 0.5,
   load: [program],
   build,
   version: () => /Version: (\S+)/.exec(run(["etcd", "--version"]))?.[1] ?? "",

@@ -13,7 +13,6 @@ export const holdfast: System = {
   nodes: 3,
   workloads: ["W4"],
   requirements: {},
-  warmupFactor: 1,
   load: nodeLoad,
   version: () => run([process.execPath, program, "--version"]).trim(),
   configure,

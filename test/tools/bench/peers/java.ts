@@ -12,7 +12,6 @@ export const holdfastWithJava: System = {
   description: "3 Holdfast nodes, default settings; threads that share one Java client",
   workloads: ["W1a", "W2"],
   requirements: { "default-jdk-headless": "javac" },
-  warmupFactor: 2.5,
   build,
   get load() {
     return ["java", "-XX:-UsePerfData", "-cp", build(), "JavaLoad"] as const;

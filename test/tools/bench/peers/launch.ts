@@ -9,8 +9,6 @@ export interface DriverOptions {
   readonly data: string;
   /** True if the driver runs in its own network namespace, and gives each server another. */
   readonly isIsolated: boolean;
-  /** How long to warm up under W1a before reporting ready, scaled by `System.warmupFactor`. May be 0. */
-  readonly warmupMs: number;
 }
 
 const program = fileURLToPath(new URL("./main.js", import.meta.url));

@@ -18,7 +18,7 @@ import { measureWindow, type Testbed } from "./windows.ts";
 
 type DriverRequest = WindowRequest | FailoverRequest | IdleRequest;
 
-const { name, data, isIsolated, warmupMs } = JSON.parse(process.argv.at(-1) ?? "") as DriverOptions;
+const { name, data, isIsolated } = JSON.parse(process.argv.at(-1) ?? "") as DriverOptions;
 const system = systems[name];
 const servers = new Servers(system, isIsolated ? await createPrivateNetwork(system.nodes) : loopback);
 const testbed: Testbed = { system, servers, load: new LoadProcess(system.load) };
@@ -38,8 +38,6 @@ respond(start());
 
 async function start(): Promise<object> {
   await servers.start(directory);
-  const windowMs = Math.round(warmupMs * system.warmupFactor);
-  if (windowMs > 0) await measureWindow(testbed, { workload: "W1a", clients: 16, warmupMs: 500, windowMs });
   return {
     description: system.description,
     version: system.version(),

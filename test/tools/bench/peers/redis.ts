@@ -18,7 +18,6 @@ export function createRedis(via: RedisVia): System {
     nodes: 1,
     workloads: ["W1a", "W2", "W3"],
     requirements: { "redis-server": "redis-server" },
-    warmupFactor: 0.25,
     load: nodeLoad,
     translate: (spec) => translate(spec, via),
     version: () => /v=(\S+)/.exec(run(["redis-server", "--version"]))?.[1] ?? "",

@@ -26,8 +26,6 @@ export interface System {
   readonly workloads: readonly ("W1a" | "W2" | "W3" | "W4")[];
   /** For each Debian package, a program or an absolute path that shows that it is installed. */
   readonly requirements: Readonly<Record<string, string>>;
-  /** The warm-up time of the servers, as a multiple of Holdfast's. */
-  readonly warmupFactor: number;
   /** The load process, which reads one spec per line from stdin. */
   readonly load: Command;
   /** Compiles the load process if it is missing or stale. */

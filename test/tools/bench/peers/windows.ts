@@ -26,10 +26,12 @@ export async function measureWindow(
   { system, servers, load }: Testbed,
   { workload, ...request }: WindowRequest,
 ): Promise<Omit<BesideRow, "clients" | "round">> {
+  const leader = await servers.leader();
   const spec: CyclesSpec = {
     ...request,
     work: "cycles",
-    endpoints: servers.endpoints,
+    // As for Holdfast's clients, no request takes a hop through a follower.
+    endpoints: servers.endpoints.slice(leader, leader + 1),
     isContended: workload !== "W1a",
     ttlMs: 30_000,
     prefix: `window-${++serial}`,

@@ -31,7 +31,6 @@ export const zookeeper: System = {
     "libcurator-client-java": jar("curator-client"),
     "default-jdk-headless": "javac",
   },
-  warmupFactor: 2.5,
   load: [...java, "-cp", [classes, ...clientJars].join(delimiter), "ZooKeeperLoad"],
   build,
   version,
