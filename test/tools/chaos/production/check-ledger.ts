@@ -99,7 +99,10 @@ export function findErrors(ledger: Ledger): readonly string[] {
     if (result === undefined)
       return holds[0] && !instance.killed ? `${ledger.describe(task, holds[0].begin)} never returned` : [];
     const { code, detail, ms, line } = result;
-    if (["ok", "wait-timeout", "lock-lost"].includes(code) || (code === "failed" && ending === "fail"))
+    if (
+      ["ok", "wait-timeout", "locked", "lock-lost"].includes(code) ||
+      (code === "failed" && ending === "fail")
+    )
       return [];
     const isStopping = line > (instance.stopping?.line ?? Infinity);
     if (code === "closed" && isStopping && (holds.length === 0 || form === "elect")) return [];
@@ -113,14 +116,18 @@ export function findErrors(ledger: Ledger): readonly string[] {
   return timeouts > timeoutShareMax * size ? [...errors, `${timeouts} of ${size} calls timed out`] : errors;
 }
 
-/** In each healthy period, every replica gets a lock and every lock is granted, so none has leaked. */
+/** In each healthy period, every replica gets a lock and every lock is used, so none has leaked. */
 export function findStarvation(ledger: Ledger): readonly string[] {
   const subjectsOf = ({ name, instance }: Task): readonly string[] => [name, instance.replica];
   const subjects = [...new Set([...ledger.tasks.values()].flatMap(subjectsOf))];
   const periods = [...ledger.events.values()].filter(({ name }) => name === "healthy");
   return periods.flatMap(({ fromMs, toMs }, i) => {
-    const holds = ledger.holds.filter(({ begin }) => fromMs <= begin.ms && begin.ms <= toMs);
-    const served = new Set(holds.flatMap(({ task }) => subjectsOf(task)));
+    const holds = ledger.holds.filter(
+      ({ task, begin, end }) => begin.ms <= toMs && (end ?? task.instance.killed ?? begin).ms >= fromMs,
+    );
+    const served = new Set(
+      holds.flatMap(({ task, begin }) => (begin.ms < fromMs ? task.name : subjectsOf(task))),
+    );
     return subjects
       .filter((one) => !served.has(one))
       .map((one) => `no grant for ${one} in healthy period ${i + 1}`);

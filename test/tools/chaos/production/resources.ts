@@ -1,5 +1,6 @@
 /** Samples the memory, threads and descriptors of processes, and checks that they level off. Linux only. */
 import { readdirSync, readFileSync } from "node:fs";
+import { processTreeOf } from "../../bench/processes.ts";
 
 export interface Usage {
   readonly memoryMiB: number;
@@ -23,15 +24,9 @@ export function usageOf(pid: number | undefined): Usage | undefined {
   }
 }
 
-/** Includes the process's children, such as a node's snapshot process. */
+/** Includes the process's descendants, such as a node's snapshot process. */
 export function totalMemoryMiB(pid: number | undefined): number {
-  let children: readonly number[] = [];
-  try {
-    children = readFileSync(`/proc/${pid}/task/${pid}/children`, "utf8").split(" ").map(Number);
-  } catch {
-    // The process has exited.
-  }
-  return [pid, ...children].reduce((sum: number, each) => sum + (usageOf(each)?.memoryMiB ?? 0), 0);
+  return (pid ? processTreeOf(pid) : []).reduce((sum, each) => sum + (usageOf(each)?.memoryMiB ?? 0), 0);
 }
 
 /**

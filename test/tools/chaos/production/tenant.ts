@@ -57,7 +57,7 @@ export class Tenant {
     await within(2_000, () => socket.readyState !== socket.CONNECTING);
     await send("POST", ["/v1/sessions"], { sessionId, lockDelayMs: 0 });
     for (const { isFlooding } = this; !isBroken && !this.#isStopped && isFlooding === this.isFlooding; ) {
-      const length = isFlooding && !isRejected ? 250 : 3;
+      const length = isFlooding && !isRejected ? 250 : 5;
       const paths = Array.from(
         { length },
         () => `/v1/locks/tenant/${isFlooding ? `queue/${sessionId}` : `orders/${++this.#items}`}:acquire`,
@@ -66,7 +66,7 @@ export class Tenant {
         send("POST", paths, { sessionId, ...(isFlooding ? { waitMs: 600_000 } : { maxHoldMs: 1_000 }) }),
         send("POST", [`/v1/sessions/${sessionId}:keepalive`]),
       ]);
-      if (!isFlooding) await pause(200);
+      if (!isFlooding) await pause(800);
       // It abandons its sessions, with their claims.
       if (!isFlooding && n > 500) break;
     }

@@ -41,12 +41,15 @@ export class Workload {
             Array.from({ length: random.pick([1, 1, 2, 8]) }, () => replica.perform(shortTask(random))),
           ),
         );
-      // Nearly always held, so that no lost session goes unnoticed.
-      repeat("shard", 200, (random) => ({
-        form: "exclusive",
-        name: `app/shard/${name}`,
-        workMs: random.between(3_000, 7_000),
-      }));
+      // Held until the shutdown, so that no lost session goes unnoticed.
+      repeat("role", 500, () => ({ form: "elect", name: `app/role/${name}`, workMs: 86_400_000 }));
+      // Nearly always held, so that every deploy has work to wait for.
+      if (!options.isLongLived)
+        repeat("shard", 200, (random) => ({
+          form: "exclusive",
+          name: `app/shard/${name}`,
+          workMs: random.between(3_000, 7_000),
+        }));
       repeat("election", 500, (random) => ({
         form: "elect",
         name: "app/leader",

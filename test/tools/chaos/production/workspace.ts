@@ -4,12 +4,13 @@ import { closeSync, mkdirSync, mkdtempSync, openSync, renameSync, rmSync, writeF
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
+import { processTreeOf } from "../../bench/processes.ts";
 
 export interface Started {
   readonly child: ChildProcess;
   /** Resolves with the exit code or the signal. */
   readonly exit: Promise<number | string | null>;
-  /** Kills the process and its process group. */
+  /** Kills the process and its descendants. */
   kill(): Promise<unknown>;
 }
 
@@ -50,7 +51,6 @@ export class Workspace {
       cwd: options.cwd,
       env: environmentWith(options.environment),
       stdio: ["pipe", options.stdout ?? log, log],
-      detached: true,
     });
     closeSync(log);
     child.stdin?.on("error", () => {});
@@ -58,8 +58,7 @@ export class Workspace {
       child.on("exit", (code, signal) => resolve(code ?? signal)),
     );
     const kill = (): Promise<unknown> => {
-      if (child.pid && child.exitCode === null && child.signalCode === null)
-        process.kill(-child.pid, "SIGKILL");
+      if (child.pid && child.exitCode === null && child.signalCode === null) killTree(child.pid);
       return exit;
     };
     this.defer(kill);
@@ -80,6 +79,18 @@ export class Workspace {
       while (this.#deferred.length > 0) await this.#deferred.pop()?.();
     })();
     return this.#closed;
+  }
+}
+
+/** A process group would need its own session, which Linux gives as much CPU time as all nodes together. */
+function killTree(pid: number): void {
+  process.kill(pid, "SIGSTOP");
+  for (const each of processTreeOf(pid)) {
+    try {
+      process.kill(each, "SIGKILL");
+    } catch {
+      // It has just exited.
+    }
   }
 }
 
