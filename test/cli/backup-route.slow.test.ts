@@ -21,10 +21,11 @@ beforeAll(async () => {
 afterAll(() => cluster.destroy());
 
 /** Serves the follower under `/locks`, and makes its redirects lead nowhere. */
-async function startGateway(isProxying: boolean): Promise<string> {
+async function startGateway(isProxying: boolean, brokenDownloads = 0): Promise<string> {
   const nowhere = await unreachableOrigin();
   const server = createServer(({ url = "", headers }, response) => {
     if (!url.startsWith("/locks/")) return void response.writeHead(404).end();
+    if (url.endsWith("/backup") && brokenDownloads-- > 0) return void response.destroy();
     // A follower before 0.5.0 ignores this header for a backup.
     if (!isProxying) delete headers["holdfast-pass-on"];
     request(follower + url.slice("/locks".length), { headers }, (message) => {
@@ -55,4 +56,8 @@ it("gets the follower's own backup, with a warning, if the follower does not pro
 
 it("ignores a stray path in a node's address", async () => {
   expect(await backUp("stray.backup", `${follower}/anything`)).toMatchObject({ code: 0 });
+});
+
+it("retries a download that a failover interrupts", async () => {
+  expect(await backUp("retried.backup", await startGateway(true, 2))).toMatchObject({ code: 0 });
 });

@@ -332,7 +332,7 @@ describe("cluster backup", () => {
         url === "/v1/cluster" ? { status: 200, body: viewOf(three) } : response,
       );
       stubs.push(stub);
-      const { code, stderr } = await cli(stub, "backup", file);
+      const { code, stderr } = await cli(stub, "backup", file, "--timeout", "2s");
 
       expect(code).toBe(69);
       expect(stderr).toContain("could not download a complete backup from any node");

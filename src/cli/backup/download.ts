@@ -3,6 +3,7 @@
  * the follower that responded, so one reachable node is enough.
  */
 import type { IncomingMessage } from "node:http";
+import { setTimeout as sleep } from "node:timers/promises";
 import { clusterHeader, confirmsHeader, passOnHeader } from "../../api/frames.ts";
 import { errorMessageOf } from "../../base/error-message.ts";
 import { classify, exchange, open, readResponse } from "../../clients/typescript/cli-requests.ts";
@@ -22,12 +23,34 @@ const probeTimeoutMs = 1_000;
 /** The same, when the alternative is a stale backup. */
 const lastProbeTimeoutMs = 5_000;
 const confirmTimeoutMs = 10_000;
+const retryPauseMs = 500;
 const redirectsMax = 5;
 
 type Cluster = Pick<HttpClient["plain"], "isAnonymous" | "clusterId">;
 
-/** Passes each endpoint's backup to `receive`, until one arrives intact. Rejects with CliError. */
+/**
+ * Passes backups to `receive`, until one arrives intact. Rejects with CliError. The client's timeout counts from the
+ * first failure, because a large snapshot alone can take longer.
+ */
 export async function downloadBackup<Received>(
+  client: HttpClient,
+  output: Output,
+  receive: (parts: AsyncIterable<Uint8Array>) => Promise<Received>,
+): Promise<Received> {
+  let deadlineMs: number | undefined;
+  for (;;) {
+    try {
+      return await tryEachEndpoint(client, output, receive);
+    } catch (error) {
+      deadlineMs ??= performance.now() + client.timeoutMs;
+      const isUnavailable = error instanceof CliError && error.failure.exitCode === exitCodes.unavailable;
+      if (!isUnavailable || performance.now() + retryPauseMs > deadlineMs) throw error;
+      await sleep(retryPauseMs);
+    }
+  }
+}
+
+async function tryEachEndpoint<Received>(
   { plain: cluster }: HttpClient,
   output: Output,
   receive: (parts: AsyncIterable<Uint8Array>) => Promise<Received>,
