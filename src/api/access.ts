@@ -59,6 +59,8 @@ export interface Caller {
    * rule out that the token was deleted.
    */
   readonly isUnsure?: true;
+  /** Set if this node does not recognize the token, but has not caught up since it started. */
+  readonly isNodeBehind?: true;
 }
 
 /**

@@ -195,7 +195,18 @@ function identify(
       "malformed",
       "The token is malformed. A token is 52 characters long and starts with hft_.",
     );
-  return { caller: { grants: [], id, isUnsure: true } };
+  return unrecognized(node, { id });
+}
+
+function unrecognized(
+  node: HoldfastNode | undefined,
+  known: Pick<Caller, "id" | "workload">,
+  untilWallMs = Infinity,
+): Identified & { readonly untilWallMs: number } {
+  const caller: Caller = { grants: [], ...known, isUnsure: true };
+  if (node?.status().stalenessMs !== undefined) return { caller, untilWallMs };
+  // Not cached, because catching up need not change the tokens.
+  return { caller: { ...caller, isNodeBehind: true }, untilWallMs: 0 };
 }
 
 /** `{"` in base64url, as a JWT's header begins. */
@@ -235,7 +246,7 @@ function identifyByJwt(
   const workload = { subject, tokenName };
   const token = node?.staleView().state.tokens.get(tokenName);
   if (node === undefined || token === undefined)
-    return { caller: { grants: [], id: jwtId, workload, isUnsure: true }, untilWallMs };
+    return unrecognized(node, { id: jwtId, workload }, untilWallMs);
   const expiresWallMs = Math.min(verdict.expiresWallMs, token.expiresWallMs ?? Infinity);
   return { caller: { ...callerWith(node, token, jwtId), workload, expiresWallMs }, untilWallMs };
 }
@@ -304,7 +315,13 @@ function unauthenticated(reason: string, detail: string): { readonly problem: Ac
   return { problem: { code: "unauthenticated", detail, fields: { reason } } };
 }
 
-export function unknownTokenOf({ workload }: Caller): AccessDenial {
+export function unknownTokenOf({ workload, isNodeBehind }: Caller): AccessDenial {
+  if (isNodeBehind)
+    return {
+      code: "no-leader",
+      detail:
+        "This node cannot check the access token until it has caught up. Retry, or use the admin token.",
+    };
   if (workload === undefined) return unauthenticated("unknown", "The token is not recognized.").problem;
   const { tokenName } = workload;
   const detail = `The JWT is valid, but its token "${tokenName}" does not exist. An admin can create it: holdfast token set ${tokenName} ROLE:NAMES --no-secret`;
