@@ -67,7 +67,7 @@ describe("the ledger's checks", () => {
     ["findStarvation", 0, `event none healthy; ${held("once")}`],
     ["findStarvation", 1, `${held("once")}; event none healthy; ${held("once", 2)}`],
   ] as const)("%s finds %i in: %s", (check, count, script) => {
-    expect(checks[check](ledgerOf(script))).toHaveLength(count);
+    expect({ ...checks }[check](ledgerOf(script))).toHaveLength(count);
   });
 });
 
