@@ -9,7 +9,6 @@ import { DecodeError } from "../../core/codec/entry.ts";
 import type { Command, KeepAliveItem } from "../../core/locks/commands.ts";
 import { nextDeadline } from "../../core/locks/expiry.ts";
 import { hasBootstrapped, timeLogIntervalMs } from "../../core/locks/machine.ts";
-import { commandTextLength } from "../../core/locks/memory-usage.ts";
 import type { KeepAliveOutcome, Outcome } from "../../core/locks/outcomes.ts";
 import type { ClaimChange, LockState } from "../../core/locks/records.ts";
 import { replicasWithout } from "../../core/raft/configuration.ts";
@@ -29,7 +28,7 @@ import {
 } from "./proposals.ts";
 import { Reads } from "./reads.ts";
 import { RoundTrips } from "./round-trips.ts";
-import { addsKeys, exceedsBudget } from "./state-budget.ts";
+import { addedTextLength, addsKeys, exceedsBudget } from "./state-budget.ts";
 
 /** The parts of the node that outlive a term. */
 export interface LeaderTermDeps {
@@ -160,7 +159,7 @@ export class LeaderTerm {
     if (this.#queue.size >= (usesReserve ? 2 : 1) * this.#options.limits.queuedProposals) {
       return reply({ kind: "overloaded", reason: "queue" });
     }
-    const textLength = commandTextLength(proposal);
+    const textLength = addedTextLength(this.#state, proposal);
     if (
       textLength > 0 &&
       this.#state.textLength + this.#pendingTextLength + textLength > this.#options.limits.textLength

@@ -1,5 +1,12 @@
 /** Decides whether a proposal fits the state's memory budget. Only the leader does; followers apply everything. */
-import { liveBytes, recordBytes, retainedBytes } from "../../core/locks/memory-usage.ts";
+import type { KeyChange } from "../../core/locks/commands.ts";
+import {
+  claimTextLength,
+  commandTextLength,
+  liveBytes,
+  recordBytes,
+  retainedBytes,
+} from "../../core/locks/memory-usage.ts";
 import type { ReadableState } from "../../core/locks/records.ts";
 import type { Proposal } from "./contract.ts";
 
@@ -15,6 +22,26 @@ export function exceedsBudget(
 ): boolean {
   const retained = Math.min(retainedBytes(state), retainedShareMax * budgetBytes);
   if (liveBytes(state) + retained + pending * recordBytes.unpackedClaim < budgetBytes) return false;
+  return addsRecords(state, proposal);
+}
+
+/** Returns the string length that a proposal may add. A retry adds none, and neither does a Redis key's renewal. */
+export function addedTextLength(state: ReadableState, proposal: Proposal): number {
+  const length = commandTextLength(proposal);
+  if (proposal.kind === "change-keys")
+    return Math.max(
+      0,
+      proposal.keys.reduce((rest, key) => rest - replacedLength(state, key), length),
+    );
+  return length > 0 && addsRecords(state, proposal) ? length : 0;
+}
+
+function replacedLength({ resources }: ReadableState, { name, fate }: KeyChange): number {
+  const holder = fate === "changed" ? resources.get(name)?.holders.first() : undefined;
+  return holder === undefined ? 0 : claimTextLength(holder.terms);
+}
+
+function addsRecords(state: ReadableState, proposal: Proposal): boolean {
   if (proposal.kind === "open-session") return !state.sessions.has(proposal.sessionId);
   if (proposal.kind === "acquire") return state.claims.get(proposal.claimId) === undefined;
   return addsKeys(proposal);
