@@ -129,15 +129,23 @@ export class CertificateReloader {
     this.#mismatch = undefined;
   }
 
-  /** Throws CertificateError if the current certificate covers this node's host but the new one does not. */
+  /**
+   * Throws CertificateError if the new certificate no longer covers this node's host, or no longer covers any name
+   * that clients use.
+   */
   #checkNames(loaded: NodeCertificates): void {
     const { host } = this.#options;
     const names = mismatchedNames(loaded, host);
-    if (names === undefined || mismatchedNames(this.#current, host) !== undefined) return;
+    if (names === undefined) return;
+    const firstCovered = (certificates: NodeCertificates): string | undefined =>
+      [host, ...this.#hosts].find((name) => mismatchedNames(certificates, name) === undefined);
+    const used = firstCovered(this.#current);
+    if (used === undefined || (used !== host && firstCovered(loaded) !== undefined)) return;
+    const setting = used === host ? "this node's http address" : "security.hosts";
     throw new CertificateError(
       this.#clientFileOf(loaded),
-      `is valid for ${names}, but clients connect to ${host}`,
-      `Get a certificate that also covers ${host}, or change this node's http address in the cluster file and restart the node`,
+      `is valid for ${names}, but clients connect to ${used}`,
+      `Get a certificate that also covers ${used}, or change ${setting} in the cluster file and restart the node`,
     );
   }
 

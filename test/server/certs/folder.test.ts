@@ -386,3 +386,46 @@ describe("certificate reloading", () => {
     );
   });
 });
+
+it("a node that is reachable only through `security.hosts` keeps its certificate if the new one covers no name", () => {
+  renewCertificates(folder, members, { now });
+  writeHttp(["a.example"]);
+  const log = vi.fn();
+  const reloader = new CertificateReloader({
+    folder: file("n1"),
+    self,
+    host: "127.0.0.1",
+    hosts: ["a.example"],
+    log,
+  });
+  const before = reloader.current;
+
+  writeHttp(["b.example"]);
+  reloader.reload();
+
+  expect(reloader.problems()).toEqual([]);
+  expect(reloader.current).toBe(before);
+  expect(log).toHaveBeenCalledWith("warn", "tls-kept", { text: expect.stringContaining("a.example") });
+  reloader.reload({ hosts: ["a.example", "b.example"] });
+  expect(reloader.current).not.toBe(before);
+});
+
+it("no certificates are written to a directory that other users can write to", () => {
+  chmodSync(folder, 0o777);
+
+  expect(() => renewCertificates(folder, members, { now })).toThrow("is writable by other users");
+});
+
+it("a certificate that cannot be parsed is reissued", () => {
+  renewCertificates(folder, members, { now });
+  writeFileSync(file("n1/node.crt"), "damaged");
+
+  expect(renewCertificates(folder, members, { now }).issued).toMatchObject([{ id: "n1" }]);
+});
+
+it("a sequencer key of another type is rejected", () => {
+  renewCertificates(folder, members, { now });
+  writeFileSync(file("n1/sequencer.key"), readFileSync(file("n1/node.key")));
+
+  expect(() => readNodeFolder(file("n1"), self, now)).toThrow("is not a PEM-encoded Ed25519 key");
+});
