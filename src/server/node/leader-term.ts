@@ -142,10 +142,10 @@ export class LeaderTerm {
   end(view: View): void {
     this.#undelivered.clear();
     this.#reads.dropAll(this.#deps.notLeadingNow());
+    // Dropping a cancel command sends the responses that were deferred behind it.
     this.#queue.dropAll();
     this.#pending.dropAll();
     this.#attachments.endTerm(view);
-    for (const respond of this.#undelivered.takeResponses()) respond();
   }
 
   // ---- requests -------------------------------------------------------------------------------------------

@@ -363,7 +363,6 @@ class StepStorage implements RaftStorage {
   #pushAnchor(): void {
     this.#anchorTimer?.();
     this.#anchorTimer = undefined;
-    if (this.#anchorWriting) return;
     const { anchor, clusterId, memberId } = this.#parts;
     const { step, hardState } = this.#head;
     if (anchor.state.step === step) {

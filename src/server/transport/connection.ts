@@ -215,9 +215,8 @@ export class Connection {
     if (this.#isClosed) settle(false);
   }
 
-  async sendGoodbye(): Promise<void> {
-    if (this.#isOpen) await this.#link.finish("goodbye");
-    else this.#link.destroy();
+  sendGoodbye(): Promise<void> {
+    return this.#link.finish("goodbye");
   }
 
   destroy(): void {

@@ -376,10 +376,6 @@ class SocketTransport implements TcpTransport, ConnectionOwner, PeerOwner, Boots
   // ---- connections
 
   #accept(socket: Socket): void {
-    if (this.#closing !== undefined) {
-      socket.destroy();
-      return;
-    }
     const remote = remoteOf(socket);
     this.#unauthenticated.set(remote, socket);
     socket.once("close", () => this.#unauthenticated.delete(remote));

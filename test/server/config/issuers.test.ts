@@ -1,6 +1,7 @@
 /** Tests `security.issuers` in the cluster file. */
 import { expect, it } from "vitest";
 import { parseClusterFile } from "../../../src/server/config/cluster-file.ts";
+import { tokenNameOf } from "../../../src/server/config/token-template.ts";
 import type { ClusterConfig } from "../../../src/server/config/types.ts";
 
 const issuer = { url: "https://issuer.test", audience: "locks", token: "ci.{project}" };
@@ -36,6 +37,7 @@ it.each<readonly [string, readonly object[], RegExp]>([
   ["two key sources", [{ ...issuer, keys: { file: "a", url: issuer.url } }], /cannot be combined/],
   ["a list as a required value", [{ ...issuer, require: { owner: [7] } }], /must be a scalar/],
   ["a misspelled key", [{ ...issuer, requires: {} }], /did you mean require\?/],
+  ["a list as an entry", [[]], /issuers\[0\] must be/],
   ["17 entries", Array(17).fill(issuer), /at most 16/],
 ])("issuers with %s are rejected", (_name, issuers, message) => {
   expect(() => parse({ tls: "tls", issuers })).toThrow(message);
@@ -43,4 +45,12 @@ it.each<readonly [string, readonly object[], RegExp]>([
 
 it("issuers without access control are rejected", () => {
   expect(() => parse({ issuers: [issuer] })).toThrow(/no effect without access control/);
+});
+
+it.each([
+  [{}, "missing or not a string"],
+  [{ project: "\ud800" }, "not well-formed"],
+  [{ project: "x".repeat(5_000) }, "exceeds"],
+])("an unusable claim names no access token (%#)", (claims, why) => {
+  expect(tokenNameOf(issuer.token, claims)).toEqual({ kind: "unnamed", why: expect.stringContaining(why) });
 });

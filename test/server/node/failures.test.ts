@@ -97,3 +97,36 @@ describe("a snapshot on demand", () => {
     expect(fixture.failure).toBe(failing.error);
   });
 });
+
+it("a leader that removes itself redirects the reads that it has not confirmed", () => {
+  const fixture = new DriverFixture({ initialMembers: ["n1@1", "n2@1"] }).winElection();
+  const replies: string[] = [];
+  let reads = 0;
+  fixture.node.changeMembers({ kind: "remove", name: "n1" }, {});
+
+  for (; reads < 20 && fixture.node.isServing; reads++) {
+    const sent = fixture.sent.splice(0);
+    fixture.node.read(({ kind }) => replies.push(kind));
+    for (const { message } of sent) fixture.respondAsN2(message);
+    fixture.settle();
+  }
+
+  expect([replies.length, replies.at(-1)]).toEqual([reads, "not-leader"]);
+});
+
+it("proposals that exceed the size of one write are appended by the next, in order", () => {
+  const fixture = new DriverFixture().lead();
+  const session = { kind: "open-session", ttlMs: 60_000, lockDelayMs: 0, label: "" } as const;
+  const metadata = Array.from({ length: 250 }, (_, i) => [`k${100 + i}`, "v".repeat(4_000)] as const);
+  const before = fixture.stored.size;
+  const replied: string[] = [];
+  fixture.isDiskSlow = true;
+  for (const id of "abcdefg")
+    fixture.propose({ ...session, sessionId: id, sessionRef: id, metadata }, () => replied.push(id));
+
+  fixture.settle();
+  expect(fixture.stored.size - before).toBe(5);
+  fixture.resumeDisk();
+
+  expect([fixture.stored.size - before, replied.join("")]).toEqual([7, "abcdefg"]);
+});

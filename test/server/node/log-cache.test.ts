@@ -1,6 +1,7 @@
 /** Tests a leader that has evicted the entries that a follower needs. n2 keeps up, and n3 has an empty log. */
-import { describe, expect, it } from "vitest";
+import { describe, expect, it, vi } from "vitest";
 import type { Entry } from "../../../src/core/raft/types.ts";
+import { LogCache, type LogCacheOptions } from "../../../src/server/node/log-cache.ts";
 import { DriverFixture } from "./harness.ts";
 
 function leaderWithLaggingFollower(): DriverFixture {
@@ -95,4 +96,13 @@ describe("a leader with evicted entries", () => {
 
     expect(fixture.failure?.message).toBe("EIO");
   });
+});
+
+it("the log cache does not read entries that are already compacted", () => {
+  const [read, take] = [vi.fn(), vi.fn()];
+  const options = { raft: { boundaryIndex: 5, evictedIndex: 9 }, storage: { read } };
+
+  new LogCache(options as unknown as LogCacheOptions).entries(5, 9, 1_000, take);
+
+  expect([read.mock.calls, take.mock.calls]).toEqual([[], [[undefined]]]);
 });

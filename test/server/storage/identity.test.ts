@@ -134,3 +134,9 @@ test.each(["clusterName", "name", "incarnation", "clusterId"])(
     expect(() => decodeIdentity(bytes)).toThrow(`${field} must be`);
   },
 );
+
+test("an identity with an invalid initial member is rejected", () => {
+  const bytes = encodeIdentity({ ...founded, founders: { n1: "short" } });
+
+  expect(() => decodeIdentity(bytes)).toThrow('"founders" must be');
+});

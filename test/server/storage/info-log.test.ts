@@ -2,9 +2,11 @@
  * Tests reading the errors that LevelDB logged while opening the store. Reading the info log must work even
  * when other processes try to open the store concurrently.
  */
-import { readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
+
+import fs, { mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { syncBuiltinESMExports } from "node:module";
 import { join } from "node:path";
-import { afterEach, beforeEach, expect, test } from "vitest";
+import { afterEach, beforeEach, expect, onTestFinished, test, vi } from "vitest";
 import {
   infoLogAt,
   isOpenElsewhere,
@@ -72,4 +74,26 @@ test("I/O errors in LevelDB's info log are ignored if they lose no data", () => 
   writeFileSync(join(store, "LOG"), lines.join("\n"));
 
   expect(readComplaints(store, [])).toEqual(lines.slice(2));
+});
+
+test("an info log that is rotated just before it is read is found under its new name", () => {
+  writeFileSync(join(store, "LOG"), `${complaint}\n`);
+  const read = vi.spyOn(fs, "readFileSync").mockImplementationOnce((file) => {
+    renameSync(join(store, "LOG"), join(store, "LOG.old"));
+    return readFileSync(file);
+  });
+  syncBuiltinESMExports();
+  onTestFinished(() => {
+    read.mockRestore();
+    syncBuiltinESMExports();
+  });
+
+  expect(readComplaints(store, [])).toEqual([complaint]);
+});
+
+test("an unreadable info log is not mistaken for an empty one", () => {
+  rmSync(join(store, "LOG"));
+  mkdirSync(join(store, "LOG"));
+
+  expect(() => readComplaints(store, [])).toThrow("EISDIR");
 });

@@ -6,6 +6,7 @@ import { DecodeError, encodeEntry, NewerFormatError } from "../../../src/core/co
 import type { Entry } from "../../../src/core/raft/types.ts";
 import { DamageError } from "../../../src/server/storage/failure.ts";
 import { encodeHead, encodeStart, entryKey, headKey, startKey } from "../../../src/server/storage/records.ts";
+import { readStore, type StoreDatabase } from "../../../src/server/storage/store-check.ts";
 import { createStoreReader, type StoreContent } from "../../../src/server/storage/store-reader.ts";
 import { boundaryOf, entriesAfter, hardState } from "./log-builder.ts";
 
@@ -68,4 +69,17 @@ describe("the store reader", () => {
     expect(() => read({ [name]: sealed(bytes.with(0, 2)) })).toThrow(NewerFormatError);
     expect(() => read({ [name]: sealed([...bytes, 0]) })).toThrow(DecodeError);
   });
+});
+
+it("a damaged entry is reported without an unhandled rejection if the read ahead fails too", async () => {
+  const batches = [[[entryKey(1), encodeEntry(at(2))]]];
+  const iterator = () => ({
+    all: async () => [],
+    nextv: async () => batches.shift() ?? Promise.reject(new Error("EIO")),
+    close: () => new Promise((resolve) => setImmediate(resolve)),
+  });
+
+  const reading = readStore({ iterator, keys: iterator } as unknown as StoreDatabase);
+
+  await expect(reading).rejects.toThrow("entry 2 is stored at index 1");
 });

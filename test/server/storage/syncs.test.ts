@@ -108,3 +108,15 @@ it("a snapshot is synced every 4 MiB and before its rename, and leaves no file o
 
   expect(calls).toEqual(["close /1.snap", "close /2.part"]);
 });
+
+it("an existing directory may have a parent that is inaccessible, but not one that is failing", () => {
+  const ensureWith = (code: string) => () => {
+    vi.mocked(fs.openSync).mockImplementationOnce(() => {
+      throw Object.assign(new Error(code), { code });
+    });
+    ensureDirectory(temporary.path);
+  };
+
+  expect(ensureWith("EACCES")).not.toThrow();
+  expect(ensureWith("EIO")).toThrow("EIO");
+});

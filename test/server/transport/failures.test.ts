@@ -1,5 +1,5 @@
 /** What the transport does with connections and messages that it cannot use. */
-import { connect } from "node:net";
+import { connect, Server } from "node:net";
 import { afterEach, describe, expect, it, onTestFinished, vi } from "vitest";
 import { encodeMessage } from "../../../src/core/codec/message.ts";
 import { Bootstrap } from "../../../src/server/transport/bootstrap.ts";
@@ -16,7 +16,9 @@ import {
   helloOf,
   isConnected,
   joiningIdentity,
+  listenOn,
   newIdentity,
+  portOf,
   startMember,
   type TestMember,
 } from "./net.ts";
@@ -46,6 +48,35 @@ async function join({ transport }: TestMember, name: string) {
 }
 
 describe("a member", () => {
+  it("warns about an error of its port, and keeps accepting connections", async () => {
+    const listen = vi.spyOn(Server.prototype, "listen");
+    onTestFinished(() => listen.mockRestore());
+    const member = await startAlone();
+
+    (listen.mock.contexts.at(-1) as Server).emit("error", new Error("accept EMFILE"));
+
+    expect(member.notices).toContain("peer port: accept EMFILE");
+    expect((await join(member, "n4")).events).toEqual(["hello"]);
+  });
+
+  it("hangs up if it dials a member and reaches another incarnation", async () => {
+    const closed = vi.fn();
+    const server = await listenOn(0, (socket) => {
+      const link = new Link(socket, defaultLimits, { frame: () => undefined, closed });
+      link.send("hello", encodeHello(helloOf(joiningIdentity("n2"))));
+    });
+    onTestFinished(() => void server.close());
+    const addresses = [
+      ...(await freeAddresses(["n1"])),
+      { id: "n2", host: "127.0.0.1", port: portOf(server) },
+    ];
+
+    const n1 = await startMember(bootstrappedIdentity("n1", names), addresses, { timing: { tickMs: 1e9 } });
+    await until(() => closed.mock.calls.length > 0);
+
+    expect([isConnected(n1, "n2"), n1.notices]).toEqual([false, []]);
+  });
+
   it("does not deliver Raft messages from a node that has not joined", async () => {
     const member = await startAlone();
     const { link, events } = await join(member, "n4");
