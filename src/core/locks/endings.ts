@@ -9,7 +9,7 @@ import { raiseBarrier } from "./barriers.ts";
 import type { JobReport } from "./commands.ts";
 import { recordHoldEnd } from "./job-runs.ts";
 import { unindexClaim } from "./live-claims.ts";
-import { dropMetadata, sessionTextLength, withoutBlockerMetadata } from "./memory-usage.ts";
+import { countSession, dropMetadata, dropSessionMetadata, withoutBlockerMetadata } from "./memory-usage.ts";
 import { endReservations } from "./note-store.ts";
 import { addTokenUsage } from "./quotas.ts";
 import {
@@ -158,7 +158,8 @@ export function endSession(
   session.unseenEnds = [];
   state.sessions.delete(session.id);
   addTokenUsage(state, session.realm, "sessions", -1);
-  state.textLength -= sessionTextLength(session);
+  countSession(state, session, -1);
+  dropSessionMetadata(state, session);
   state.tombstones.set(session.id, session);
   state.ended.add(session);
   countTtl(state, session.ttlMs, -1);

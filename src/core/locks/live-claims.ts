@@ -27,7 +27,7 @@ function count(state: LockState, claim: Claim, delta: 1 | -1): void {
   else state.heldCount += delta;
   addTokenUsage(state, session.realm, "claims", delta);
   state.textLength += delta * claimTextLength(terms, requested);
-  state.claimExtraBytes += delta * claimExtraBytes(claim);
+  state.extraBytes += delta * claimExtraBytes(claim);
 }
 
 /** Adds a mark for the claim's own deadline, if it has one. */

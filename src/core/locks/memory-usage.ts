@@ -16,7 +16,7 @@ import type {
   Resource,
   Session,
 } from "./records.ts";
-import { sharesVersion } from "./versions.ts";
+import { bareTombstonesVersion, sharesVersion } from "./versions.ts";
 
 const noMetadata: Metadata = [];
 
@@ -99,6 +99,12 @@ export function claimExtraBytes({ id, requested, terms }: Pick<Claim, "id" | "re
   );
 }
 
+/** Adds a live session to the state's totals, or removes it. */
+export function countSession(state: LockState, session: Session, delta: 1 | -1): void {
+  state.textLength += delta * sessionTextLength(session);
+  state.extraBytes += delta * session.metadata.length * recordBytes.metadataPair;
+}
+
 /** Estimates the memory of what clients can release. It differs between members, which pack different holds. */
 export function liveBytes(state: ReadableState): number {
   const packed = state.idleHolds.size;
@@ -107,7 +113,7 @@ export function liveBytes(state: ReadableState): number {
     (state.claims.size - state.remembered.size - packed) * recordBytes.unpackedClaim +
     state.barriers.size * recordBytes.barrier +
     state.sessions.size * recordBytes.session +
-    state.claimExtraBytes +
+    state.extraBytes +
     2 * state.textLength
   );
 }
@@ -130,6 +136,11 @@ function lengthOf(metadata: Metadata): number {
 export function dropMetadata({ version }: LockState, claim: Claim): void {
   if (version < sharesVersion || claim.terms.metadata.length === 0) return;
   claim.terms = { ...claim.terms, metadata: noMetadata };
+}
+
+/** Like `dropMetadata`, for a session. */
+export function dropSessionMetadata({ version }: LockState, session: Session): void {
+  if (version >= bareTombstonesVersion) session.metadata = noMetadata;
 }
 
 /**

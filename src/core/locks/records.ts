@@ -265,7 +265,7 @@ export interface Blocker {
   readonly label: string;
   readonly owner: string | undefined;
   readonly heldAt: number | undefined;
-  readonly metadata: Metadata;
+  metadata: Metadata;
   /**
    * The resource that the blocker holds or waits for. Set for a wait-for cycle, because its blockers involve
    * different resources.
@@ -707,8 +707,8 @@ export interface LockState {
    * Derived from the records, so snapshots omit it.
    */
   textLength: number;
-  /** The sum of `claimExtraBytes` over the live claims. Derived from them, so snapshots omit it. */
-  claimExtraBytes: number;
+  /** The memory of live claims and sessions beyond their records and text. Derived, so snapshots omit it. */
+  extraBytes: number;
   /** Approximate memory used by all notes (`noteBytes`). Derived from the notes, so snapshots omit it. */
   noteBytes: number;
   /** The claim changes made by the last entry. */

@@ -14,7 +14,7 @@ import {
 } from "./commands.ts";
 import { countTtl, endSession, forgetBeyond, isNamedHolderSession, rememberEnded } from "./endings.ts";
 import { endDueOf, quotaAfterSweep } from "./expiry.ts";
-import { sessionTextLength } from "./memory-usage.ts";
+import { countSession } from "./memory-usage.ts";
 import type { KeepAliveOutcome, Outcome, SessionEnded, SessionUnknown } from "./outcomes.ts";
 import { indexOwner } from "./owners.ts";
 import { addTokenUsage, tokenOfRealm, tokenQuota } from "./quotas.ts";
@@ -191,7 +191,7 @@ function activate(state: LockState, session: Session): void {
   const { id, realm, ttlMs, expiresAt } = session;
   state.sessions.set(id, session);
   addTokenUsage(state, realm, "sessions", 1);
-  state.textLength += sessionTextLength(session);
+  countSession(state, session, 1);
   countTtl(state, ttlMs, 1);
   state.deadlines.add({ at: expiresAt, kind: "session", id });
 }

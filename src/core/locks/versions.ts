@@ -76,3 +76,6 @@ export const wholeStateCheckVersion = 11;
 
 /** First version in which a token's name may exceed 64 characters, or contain `%`. */
 export const longTokenNamesVersion = 11;
+
+/** First version in which ended sessions keep no metadata. */
+export const bareTombstonesVersion = 11;

@@ -147,7 +147,13 @@ export class Bench {
 
   open(
     id: string,
-    options: { ttlMs?: number; lockDelayMs?: number; label?: string; realm?: string | undefined } = {},
+    options: {
+      ttlMs?: number;
+      lockDelayMs?: number;
+      label?: string;
+      metadata?: AcquireOptions["metadata"];
+      realm?: string | undefined;
+    } = {},
   ): Outcome {
     return this.do({
       kind: "open-session",
@@ -156,7 +162,7 @@ export class Bench {
       ttlMs: options.ttlMs ?? 10_000,
       lockDelayMs: options.lockDelayMs,
       label: options.label ?? id,
-      metadata: [],
+      metadata: options.metadata ?? [],
       realm: options.realm,
     });
   }

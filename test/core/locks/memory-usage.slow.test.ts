@@ -15,6 +15,12 @@ function acquire(b: Bench, options: AcquireOptions = {}): string {
   return id;
 }
 
+function openWithMetadata(b: Bench): string {
+  const id = unique();
+  b.open(id, { metadata: [..."abcdefghijklmnopqrst"].map((key) => [key, unique()]) });
+  return id;
+}
+
 function usedBytes(): number {
   // The buffers that one collection finds are freed by the next.
   heapUsed();
@@ -32,8 +38,10 @@ it.each<[string, (b: Bench, i: number) => unknown]>([
   ["barriers", (b) => b.release("s", acquire(b, { minHoldMs: 1_000 }))],
   ["remembered claims", (b) => b.release("s", acquire(b, { owner: unique() }))],
   ["sessions", (b) => b.open(unique())],
+  ["sessions with metadata", (b) => openWithMetadata(b)],
+  ["ended sessions", (b) => b.close(openWithMetadata(b))],
 ])("the memory of %s is close to its estimate", (_, add) => {
-  const b = new Bench({ claimsPerSession: count, rememberedClaimsPerSession: count });
+  const b = new Bench({ claimsPerSession: count, rememberedClaimsPerSession: count, tombstones: count });
   b.checksEach = false;
   b.raiseVersion();
   b.open("s");

@@ -43,7 +43,7 @@ export function createLockState(options: TableOptions = {}): LockState {
     heldCount: 0,
     waitingCount: 0,
     textLength: 0,
-    claimExtraBytes: 0,
+    extraBytes: 0,
     noteBytes: 0,
     changes: [],
     budgetLeft: 0,
