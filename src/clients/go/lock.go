@@ -285,6 +285,9 @@ func (l *Lock) release(report func(error)) {
 	r := l.releaseRequest(24 * time.Hour)
 	for s.ctx.Err() == nil {
 		released, err := s.request(s.ctx, r)
+		if released.Code == "claim-conflict" && released.Forgotten {
+			err = nil // An earlier attempt has released the claim, and the cluster has forgotten it since.
+		}
 		if err == nil || slices.Contains([]int{404, 409, 410}, released.status) && released.Code != "" {
 			if err != nil || errors.Is(context.Cause(l.ctx), ErrLost) {
 				s.renewSoon()
@@ -299,10 +302,13 @@ func (l *Lock) release(report func(error)) {
 		}
 		sleep(s.ctx, retryPause) // Giving up would leave the lock held for as long as the session is renewed.
 	}
-	report(fmt.Errorf("%w: %w", ErrUnavailable, context.Cause(s.ctx)))
-	if !isSessionOver(context.Cause(s.ctx)) { // Cluster time stops during an outage, so the session may outlive its lease.
-		_, _ = s.request(s.client.ctx, r)
+	cause := context.Cause(s.ctx)
+	if isSessionOver(cause) {
+		report(lostError(l.name, cause))
+		return
 	}
+	report(fmt.Errorf("%w: %w", ErrUnavailable, cause))
+	_, _ = s.request(s.client.ctx, r) // Cluster time stops during an outage, so the session may outlive its lease.
 }
 
 // limit sets the hold's deadline, unless it has an earlier one. The caller holds the session's mutex.

@@ -130,7 +130,7 @@ export class Addresses {
       this.#reachability.record(origin, isConfigured, result);
     if (isOtherCluster) {
       if (isConfigured && sentId === cluster.id && result.clusterId !== undefined)
-        await untilAborted(this.#maybeReplace(origin, result.clusterId), request.signal);
+        await untilAborted(this.#maybeReplace(result.clusterId), request.signal);
       return result;
     }
     if (result.node === undefined) return result;
@@ -163,15 +163,19 @@ export class Addresses {
     return undefined;
   }
 
-  /** Adopts the cluster at a configured endpoint, unless another one still belongs to the current cluster. */
-  #maybeReplace(origin: string, clusterId: string): Promise<void> {
+  /**
+   * Adopts the cluster at a configured endpoint, unless one of them still belongs to the current cluster. That
+   * includes the same endpoint, which may be a load balancer with one stray backend.
+   */
+  #maybeReplace(clusterId: string): Promise<void> {
     const cluster = this.#cluster;
-    const others = this.schemes.origins.filter((each) => each !== origin);
     this.#replacement ??= new Promise<boolean>((resolve) => {
-      const check = async (other: string): Promise<void> => {
-        if ((await this.identify(other)).clusterId === cluster.id) resolve(false);
+      const check = async (other: string): Promise<string | undefined> => {
+        const { clusterId: reported } = await this.identify(other);
+        if (reported === cluster.id) resolve(false);
+        return reported;
       };
-      void Promise.all(others.map(check)).then(() => resolve(true));
+      void Promise.all(this.schemes.origins.map(check)).then((ids) => resolve(ids.includes(clusterId)));
     }).then((isReplaced) => {
       this.#replacement = undefined;
       if (!isReplaced) return;

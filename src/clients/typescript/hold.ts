@@ -135,6 +135,8 @@ export class Hold implements Lock, Dependent {
   readonly untilMs: number;
   /** Called when the hold is lost, and when its release has settled. */
   onEnd: ((isReleased: boolean) => void) | undefined;
+  /** Set if the release continues in the background. Resolves once it is confirmed or the lease has run out. */
+  retriedRelease: Promise<void> | undefined;
   /** Created lazily, when `signal` is first read. */
   #lost: AbortController | undefined;
   #cancelTimer: (() => void) | undefined;
@@ -457,6 +459,8 @@ export class Hold implements Lock, Dependent {
       );
       if (response.status === 200) return session.recordFinal(parseClaim(response));
       const problem = problemOf(response);
+      // An earlier attempt has released the claim, and the cluster has forgotten it since.
+      if (problem.code === "claim-conflict" && problem.forgotten === true) return;
       if (!isClaimOver(response)) throw new RefusedError(problem);
       // The operator's reason for killing the session is available only in a renewal response.
       if (reasonIn(problem).startsWith("session-")) await session.verify();
@@ -465,7 +469,9 @@ export class Hold implements Lock, Dependent {
       if (error instanceof LockLostError) session.acknowledgeSoon();
       else if (error instanceof HoldfastError) {
         session.retire();
-        void session.releaseInTheEnd(this.claimId, this.#report);
+        this.retriedRelease = new Promise((resolve) => {
+          void session.releaseInTheEnd(this.claimId, this.#report, resolve).then(resolve);
+        });
       }
       throw error;
     }

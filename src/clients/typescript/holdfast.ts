@@ -452,7 +452,9 @@ class Client implements Holdfast {
   /** Ends a call whose hold has ended. */
   #end(call: ClientCall): void {
     call.owner?.claims.delete(call);
-    this.#calls.end(call);
+    const retried = call.hold?.retriedRelease;
+    if (retried === undefined) this.#calls.end(call);
+    else void retried.then(() => this.#calls.end(call));
   }
 
   /** Acquires a hold that the caller must release. */

@@ -83,7 +83,9 @@ export class RequestFailures {
     if (kind === "responded" && (last.response?.isOutside !== false || failure.isOutside !== true))
       last.response = failure;
     // An attempt that was cut short by the request deadline is less informative than the previous attempt.
-    if (kind !== "late" || !isCutShort) last.complete = failure;
+    // So is a refused connection after a proxy's response: the proxy may be the only route to the nodes.
+    const isBehindProxy = kind === "refused" && last.complete?.kind === "foreign";
+    if ((kind !== "late" || !isCutShort) && !isBehindProxy) last.complete = failure;
     // Before the first response, a TLS error or a foreign response probably means that the CA or the address
     // is wrong. Once a node has responded, the cause may be certificate rotation or a proxy's own failure.
     if (failure.isPermanent === true || ((kind === "foreign" || kind === "untrusted") && !hasResponded)) {

@@ -511,7 +511,7 @@ export class ClientSession {
   }
 
   /** Releases or cancels a claim that may be held, retrying until the claim or the session has ended. */
-  async releaseInTheEnd(claimId: string, report?: JobReport): Promise<void> {
+  async releaseInTheEnd(claimId: string, report?: JobReport, onLapse?: () => void): Promise<void> {
     while (this.#mayLive) {
       const response = await this.claims
         .end({ claimId, sessionId: this.id }, report)
@@ -522,6 +522,7 @@ export class ClientSession {
       this.retire();
       // Once the lease has expired, these retries do not keep the process alive.
       const isIdle = isOver(this.#keeper.current());
+      if (isIdle) onLapse?.();
       // The session is no longer being renewed, so the cluster will end the claim soon.
       if (isIdle && response !== undefined) return;
       await new Promise<void>((again) => void this.clock.host.after(releaseRetryMs, again, isIdle));

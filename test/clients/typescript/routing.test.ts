@@ -137,6 +137,15 @@ describe("a redirect to an unusable leader", () => {
 });
 
 describe("a response that is not from a node", () => {
+  it("is reported in place of unreachable members", async () => {
+    services = { [gateway]: node("leader", "a") };
+    const requests = client([gateway]);
+    await after(10, requests.learnMembers());
+    services[gateway] = proxyPage(403);
+
+    expect(await after(10_000, requests.request(listLocks))).toMatchObject({ failure: { status: 403 } });
+  });
+
   it.each([200, 401, 404, 410, 503])("leaves the outcome unknown until the timeout (%i)", async (status) => {
     services = { [gateway]: node("leader", "a") };
     const requests = client([gateway]);

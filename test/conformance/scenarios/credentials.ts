@@ -285,4 +285,24 @@ export const credentials: readonly Scenario[] = [
       await client.lock(scene.name("b"));
     },
   },
+  {
+    title: "reports no loss if a release is rejected for its token, and retries it",
+    needs: ["refresh"],
+    cluster: startSecuredCluster,
+    async run(scene) {
+      const tokenFile = await issueToken(scene);
+      const { client, proxy } = await scene.client({ tokenFile });
+      const hold = await client.lock(scene.name("a"));
+      const rotation = { newSecret: true, oldSecretMs: 0 };
+      const { token } = await scene.operator.request("PUT", "tokens/worker", rotation);
+      proxy.reset();
+
+      const release = client.send("release", { hold: hold.id });
+      await scene.until("a rejection", () => supplierCalls(client) > 1);
+      writeFileSync(tokenFile, String(token));
+
+      expect((await release.reply).error).not.toBe("lost");
+      await scene.until("the release", async () => (await scene.operator.heldUnder("")).length === 0);
+    },
+  },
 ];

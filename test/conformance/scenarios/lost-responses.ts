@@ -140,4 +140,27 @@ export const lostResponses: readonly Scenario[] = [
       expect((await operator.lock(name)).holders.map(({ fence }) => fence)).toEqual(fences);
     },
   },
+  {
+    title: "reports no loss if the cluster forgets a released claim before the release is retried",
+    needs: ["shutdown"],
+    async run(scene) {
+      const { operator } = scene;
+      const { client, proxy } = await scene.client();
+      const name = scene.name("a");
+      const opened = proxy.response(/"sessionId":/);
+      const hold = await client.lock(name);
+      const sessionId = /"sessionId":"(.*?)"/.exec(await opened)?.[1];
+      await operator.compete(name);
+
+      const dropped = proxy.dropResponse(/"released"/);
+      const release = client.send("release", { hold: hold.id });
+      await dropped;
+      proxy.partition();
+      for (let i = 0; i <= rememberedClaims; i++)
+        await operator.request("POST", `locks/${name}:acquire`, { sessionId, waitMs: 0 });
+      proxy.heal();
+
+      await succeeded(release);
+    },
+  },
 ];

@@ -66,4 +66,40 @@ export const otherClusters: readonly Scenario[] = [
       await scene.untilEvent(client, hold, "lost");
     },
   },
+  {
+    title: "reports a loss if its release discovers that the cluster was replaced",
+    needs: ["shutdown"],
+    async run(scene) {
+      const other = await startOther(scene);
+      const { client, proxy } = await scene.client();
+      const call = client.send("work", { name: scene.name("a"), via: "lock" });
+      await scene.untilEvent(client, call, "working");
+
+      proxy.divert(scene.cluster.urls, other);
+      await client.call("resume", { hold: call.id });
+
+      expect((await call.reply).error).toBe("lost");
+    },
+  },
+  {
+    title: "keeps its holds if a load balancer sends a single request to another cluster",
+    needs: ["shutdown"],
+    cluster: () => startCluster(1),
+    async run(scene) {
+      const other = await startOther(scene);
+      const { urls } = scene.cluster;
+      const { client, proxy } = await scene.client();
+      proxy.gateway = { failures: 0, timeoutMs: 60_000 };
+      const hold = await client.lock(scene.name("a"));
+
+      proxy.divert(urls, other);
+      const rejected = proxy.response(/"status":421/);
+      const call = client.request(scene.name("b"));
+      await rejected;
+      proxy.divert(urls, scene.cluster.node("n1").url);
+
+      expect(await call.reply).toHaveProperty("fence");
+      expect(await client.holds(hold)).toBe(true);
+    },
+  },
 ];

@@ -137,4 +137,19 @@ export const proxies: readonly Scenario[] = [
       expect(await scene.operator.heldUnder(scene.prefix)).toEqual([]);
     },
   },
+  {
+    title: "names a proxy's failure when a timed wait reaches no node",
+    needs: ["shutdown"],
+    async run(scene) {
+      const { client, proxy } = await scene.client({ timeoutMs: 5_000 });
+      proxy.gateway = { failures: 0, timeoutMs: 60_000 };
+      await client.lock(scene.name("a"));
+      proxy.respondItself({ status: "503 Service Unavailable" });
+
+      const { message } = await client.request(scene.name("b"), { waitMs: 3_000 }).reply;
+
+      // The deadline may cut the last attempt short.
+      expect(message).toMatch(/:\d+.*( 503|did not respond)/);
+    },
+  },
 ];

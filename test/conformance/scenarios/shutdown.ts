@@ -210,4 +210,27 @@ export const shutdown: readonly Scenario[] = [
       );
     },
   },
+  ...[true, false].map(
+    (recovers): Scenario => ({
+      title: `waits in a shutdown for an unconfirmed release, until ${recovers ? "the outage ends" : "the deadline"}`,
+      needs: ["shutdown"],
+      async run(scene) {
+        const { client, proxy } = await scene.client({ timeoutMs: 4_000 });
+        const call = await startWork(scene, client, "lock");
+        proxy.respondItself({ status: "502 Bad Gateway" });
+        await client.call("resume", { hold: call.id });
+        await succeeded(call);
+
+        const draining = client.send("shutdown", recovers ? patient : { timeoutMs: 500 });
+        if (recovers) {
+          // Outlasts an attempt to close the session.
+          await pause(3_000);
+          proxy.respondItself(undefined);
+        }
+
+        expect(await draining.reply).toMatchObject({ drained: recovers });
+        expect(await scene.operator.heldUnder(scene.prefix)).toHaveLength(recovers ? 0 : 1);
+      },
+    }),
+  ),
 ];

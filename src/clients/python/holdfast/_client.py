@@ -357,10 +357,11 @@ class Holdfast:
 
         def is_over() -> bool:
             stop_waits_and_terms(holds_in_use(lifecycle))
-            is_idle = not holds_in_use(lifecycle) and not any(runtime.releasing for runtime in runtimes)
+            is_idle = not holds_in_use(lifecycle) and not any(each.is_releasing() for each in runtimes)
             return is_idle or lifecycle.closed.is_set()
 
         if not wait_until(is_over, deadline):
+            lifecycle.is_aborted = True
             for hold in holds_in_use(lifecycle):
                 if hold._runtime is not None:
                     hold._runtime.overdue.add(hold)

@@ -430,6 +430,8 @@ class Release:
         try:
             if self._outcome is not None:
                 hold._session.report(hold._claim, self._outcome)
+            if self._is_needed and self._loss is None:
+                hold._session.releasing_holds.add(hold._claim)
             response = hold._session.release(hold._claim, timeout) if self._is_needed else None
         finally:
             runtime.releasing.pop(hold, None)
@@ -439,7 +441,8 @@ class Release:
             return not self._is_needed
         status, body = response
         hold._session.record_final(body)
-        if status >= 400:
+        # A forgotten claim was released by an earlier attempt.
+        if status >= 400 and not body.get("forgotten"):
             self._loss = self._loss or str(body.get("detail", status))
             hold.lost.set()
         elif hold._owner is not None:

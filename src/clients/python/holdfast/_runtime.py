@@ -82,6 +82,11 @@ class Runtime:
         session = self.session
         return is_held_by_caller(self._mutex) or (session is not None and is_held_by_caller(session._mutex))
 
+    def is_releasing(self) -> bool:
+        """Includes the releases that are retried in the background."""
+        session = self.session
+        return bool(self.releasing) or (session is not None and session.is_releasing)
+
     def is_used_only_by(self, is_own: Callable[[Caller], bool]) -> bool:
         return all(map(is_own, list(self.blocks.values()))) and not self.reporting
 

@@ -47,6 +47,7 @@ class Session:
         self._claims: set[Claim] = set()
         # Claims whose release the cluster has not confirmed, each with its outcome.
         self._unreleased: dict[str, Json | None] = {}
+        self.releasing_holds: set[str] = set()  # Those of them that a shutdown waits for.
         self._is_retrying = self._is_closed = False
         self._ended: dict[str, str] = {}  # Like `revokes`, from the last renewal, by claim ID.
         self.revokes: dict[str, tuple[float, str]] = {}
@@ -94,6 +95,10 @@ class Session:
     @property
     def is_over(self) -> bool:
         return self.end_reason is not None or now() >= self.until
+
+    @property
+    def is_releasing(self) -> bool:
+        return not self.is_over and any(each in self._unreleased for each in list(self.releasing_holds))
 
     def next_claim_id(self) -> str:
         """The cluster rejects a delayed duplicate of a numbered ID even after it has forgotten the claim."""
@@ -156,7 +161,7 @@ class Session:
         return is_own and (self.name is not None or not self.is_over)
 
     def release(self, claim_id: str, timeout: float | None = None) -> tuple[int, Json] | None:
-        """Returns the response, or None if no node responded."""
+        """Returns the response, or None if no node confirmed the claim's end."""
         try:
             response = self.nodes.request_with(
                 self._unreleased.get(claim_id),
@@ -169,8 +174,11 @@ class Session:
         except HoldfastError:
             self._start_retrying()
             return None
-        if response[0] in _RELEASED:
-            self._unreleased.pop(claim_id, None)
+        if response[0] not in _RELEASED:
+            self._start_retrying()
+            return None
+        self._unreleased.pop(claim_id, None)
+        self.releasing_holds.discard(claim_id)
         return response
 
     def report(self, claim_id: str, outcome: Json) -> None:

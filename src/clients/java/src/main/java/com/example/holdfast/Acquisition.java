@@ -112,6 +112,10 @@ final class Acquisition implements Recovery.Participant {
       fail(NotAcquiredException.of(request.toString(), "wait-timeout", blocked));
     } else if (graceMs > 0) {
       scope.after(Math.min(graceMs, 10), this::handleTimeout);
+    } else if (client.cluster.lastFailureAt >= begun) {
+      HoldfastException last = client.cluster.lastFailure;
+      String message = "The Holdfast cluster was unavailable while waiting for lock \"" + request + "\": ";
+      fail(new UnavailableException(message + last.getMessage(), last.getCause()));
     } else {
       fail(new UnavailableException("No node responded while waiting for lock \"" + request + "\".", null));
     }

@@ -7,6 +7,7 @@ import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Predicate;
@@ -130,6 +131,11 @@ final class Activity {
       entries.add(entry);
     }
     return entry;
+  }
+
+  /** Counts a release that continues in the background. A close does not wait for it. Safe on the loop. */
+  void delayShutdownUntil(CompletableFuture<?> released) {
+    released.thenRun(beginRelease()::handleLoss);
   }
 
   /** Returns true if the calling thread works under a hold. */

@@ -182,7 +182,11 @@ final class Call {
       failure = new UnavailableException(origin + ": " + detail, null);
       isPermanent = response.hasCode("tls-required");
     }
-    hasListener |= !Transport.isRefused(failure);
+    if (!Transport.isRefused(failure)) {
+      hasListener = true;
+      cluster.lastFailure = failure;
+      cluster.lastFailureAt = Clock.now();
+    }
     if (isPermanent) {
       permanentlyFailed.add(origin);
     }

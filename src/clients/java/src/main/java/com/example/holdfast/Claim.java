@@ -1,5 +1,6 @@
 package com.example.holdfast;
 
+import java.util.List;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
@@ -126,7 +127,8 @@ final class Claim {
     Scope scope = session.scope.child(() -> {
       if (!result.isDone()) {
         HoldfastException why = session.lapse();
-        result.complete(why);
+        boolean isLost = why != null && List.of("session-expired", "not-found").contains(why.code());
+        result.complete(isLost ? LockLostException.of(name, why.getMessage(), why) : why);
         if (why instanceof UnavailableException) { // Cluster time stops in an outage, so the session may still exist.
           session.cluster.send(releaseRequest().timeout(OUTAGE_MS), session.client.scope, response -> {});
         }
@@ -163,7 +165,9 @@ final class Claim {
         session.renewSoon();
       }
       session.recordFinal(response);
-      HoldfastException rejection = response.isOk() ? null : response.error();
+      // An earlier attempt has released the claim, and the cluster has forgotten it since.
+      boolean isForgotten = response.hasCode("claim-conflict") && response.body.isTrue("forgotten");
+      HoldfastException rejection = response.isOk() || isForgotten ? null : response.error();
       result.complete(rejection == null ? null : LockLostException.of(name, rejection.getMessage(), rejection));
       scope.close();
     });

@@ -21,6 +21,9 @@ final class Cluster {
   CallQueue queue;
   /** The lifetime of probes. */
   Scope background;
+  /** The latest failed attempt of any call, except for refused connections, and its time. */
+  HoldfastException lastFailure;
+  long lastFailureAt = Long.MIN_VALUE;
 
   /** A timeout of 0 means the default. */
   Cluster(Threads threads, Nodes nodes, Transport transport, long timeoutMs) {

@@ -294,10 +294,13 @@ public final class Hold implements AutoCloseable {
   private HoldfastException release() {
     Threads threads = cluster.threads;
     return Threads.awaitUninterruptibly(threads.<HoldfastException>call(why -> why, result -> {
-      Loop.Task timer = threads.schedule(cluster.timeoutMs, () -> result.complete(
-          new UnavailableException("No node has confirmed the release yet.", null)));
+      CompletableFuture<HoldfastException> released = claim.release();
+      Loop.Task timer = threads.schedule(cluster.timeoutMs, () -> {
+        cluster.activity.delayShutdownUntil(released);
+        result.complete(new UnavailableException("No node has confirmed the release yet.", null));
+      });
       threads.when(result, unconfirmed -> timer.cancel());
-      threads.when(claim.release(), result::complete);
+      threads.when(released, result::complete);
     }));
   }
 
