@@ -106,6 +106,16 @@ describe("the outcome of a run", () => {
     expect(await jobOf(inner)).toMatchObject({ state: "failing" });
   });
 
+  it("is not that of an unmonitored step that follows a killed one", async () => {
+    const lock = name();
+    await run([lock, "--as", lock, ...monitored, "-c", "kill -KILL $PPID"]).ended;
+
+    await run([lock, "--as", lock, "--", "true"]).ended;
+    await cli("release", "--as", lock);
+
+    expect((await jobOf(lock))?.runs).toMatchObject([{ outcome: "terminated" }]);
+  });
+
   it.each([
     ["is monitored too", [], monitored],
     ["belongs to a named holder", ["--as", "nesting"], []],

@@ -1,4 +1,6 @@
 /** Reports a run's attempt to the cluster. Monitoring never keeps a command from running. */
+import type { JobsView } from "../../api/types.ts";
+import { isUnsuccessful } from "../../base/job-outcomes.ts";
 import type { ClientSession } from "../../clients/typescript/cli-claims.ts";
 import {
   type JobReport,
@@ -6,6 +8,7 @@ import {
   reportStep,
   startJob,
 } from "../../clients/typescript/cli-claims.ts";
+import { viewOf } from "../../clients/typescript/cli-values.ts";
 import { detailOf } from "../api-failure.ts";
 import { type HeldClaim, outlivesCommand } from "../claims.ts";
 import { CliError } from "../exit-codes.ts";
@@ -53,7 +56,7 @@ export async function startAttempt(
 export async function sendReport(
   { plan, client }: MonitoringParts,
   session: ClientSession,
-  { hold: { claimId }, ownership }: HeldClaim,
+  { hold: { claimId, name }, ownership }: HeldClaim,
   jobReport: JobReport,
   timeoutMs: number,
 ): Promise<void> {
@@ -63,9 +66,21 @@ export async function sendReport(
     (!session.isNamedHolder || inherited("HOLDFAST_CLAIMS").includes(claimId));
   if (isCovered && (plan.overdueAfterMs === undefined || inherited("HOLDFAST_MONITORED").includes(claimId)))
     return;
+  // The report would end the attempt of a monitored step, which is still running or has been killed.
+  const isOtherStep = outlivesCommand(ownership) && plan.overdueAfterMs === undefined;
+  if (isOtherStep && !isUnsuccessful(jobReport.outcome) && (await mayHaveAttempt(client, name, timeoutMs)))
+    return;
   const send = outlivesCommand(ownership) ? reportStep : releaseWithReport;
   const report = { ...jobReport, jobKey: plan.once?.note };
   await send(client.request, { sessionId: session.id, claimId }, report, { timeoutMs }).catch(() => {});
+}
+
+async function mayHaveAttempt(client: HttpClient, name: string, timeoutMs: number): Promise<boolean> {
+  const path = `/v1/jobs?${new URLSearchParams({ prefix: name, limit: "1000" }).toString()}`;
+  const response = await client.request({ method: "GET", path, timeoutMs }).catch(() => undefined);
+  if (response === undefined) return true;
+  const jobs = viewOf<JobsView>(response)?.items ?? [];
+  return jobs.some((job) => job.name === name && job.runningSince !== undefined);
 }
 
 /** Returns the variable that keeps a nested run under the same hold from ending this run's attempt. */

@@ -1,0 +1,59 @@
+/** Tests the timing of a run's last steps, with fake timers, processes and sessions. */
+import { afterEach, beforeEach, expect, it, vi } from "vitest";
+import { finish } from "../../src/cli/run/finish.ts";
+import { type Supervised, supervise } from "../../src/cli/run/supervise.ts";
+
+beforeEach(() => void vi.useFakeTimers());
+afterEach(() => void vi.useRealTimers());
+
+const nothing = (): undefined => undefined;
+const report = { info: nothing, warn: nothing };
+const { signal } = new AbortController();
+const hold = { name: "job", claimId: "claim", signal };
+const signals = {
+  forwardTo: nothing,
+  forgetHangUpAfter: nothing,
+  lastStopSignal: nothing,
+  untilStopped: () => signal,
+};
+const now = (): number => performance.now();
+const session = {
+  clock: { now, host: { readClocks: () => ({ monotonicMs: now() }) } },
+  statusOf: () => ({ kind: "held", untilMs: Infinity }),
+  revokeOf: nothing,
+  remove: nothing,
+  leftMs: () => 60_000,
+};
+const child = { code: 0, signal: null };
+
+it("notices that killed leftovers have exited before --max-hold ends the hold", async () => {
+  let isKilled = false;
+  const group = {
+    ended: Promise.resolve(child),
+    watchdog: { end: nothing },
+    signal: (name: string) => {
+      isKilled ||= name === "SIGKILL";
+    },
+    isGone: () => isKilled,
+    members: () => [],
+    refresh: nothing,
+  };
+  const plan = { leftovers: "terminate", onLost: "TERM", graceMs: 5_000, maxHoldMs: 3_000 };
+  const parts = { group, session, hold, plan, signals, report, maxHoldUntilMs: now() + plan.maxHoldMs };
+  const ended = vi.fn();
+
+  void supervise(parts as unknown as Supervised).then(ended);
+  await vi.advanceTimersByTimeAsync(plan.maxHoldMs - 1);
+
+  expect(ended.mock.calls).toMatchObject([[{ child, cause: undefined }]]);
+});
+
+it("retries the report of a named holder's monitored step for --timeout", async () => {
+  const client = { timeoutMs: 42_000, request: vi.fn(async () => ({ status: 200, body: {} })) };
+  const parts = { client, plan: { name: "job", overdueAfterMs: 1_000 }, options: {}, signals, report };
+  const args = [parts, { hold, ownership: "named-holder" }, { child, session }];
+
+  await finish(...(args as unknown as Parameters<typeof finish>));
+
+  expect(client.request.mock.calls).toMatchObject([[{ method: "POST", timeoutMs: client.timeoutMs }]]);
+});
