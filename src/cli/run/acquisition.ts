@@ -28,6 +28,7 @@ import type { HttpClient } from "../http-client.ts";
 import { age, formatWaiting } from "../messages.ts";
 import { openSession } from "../sessions.ts";
 import type { RunSignals } from "../signals.ts";
+import { isOrphanedIn } from "./borrowers.ts";
 import { sendReport } from "./monitoring.ts";
 import { claimNested, enclosingHolds } from "./nesting.ts";
 import { freeGuardOf } from "./once.ts";
@@ -77,10 +78,17 @@ export class Acquisition {
     let opened = await this.#open(signal);
     for (;;) {
       try {
-        return await this.#acquireIn(opened, signal);
+        const acquired = await this.#acquireIn(opened, signal);
+        if (acquired !== "orphaned") return acquired;
       } catch (error) {
-        opened = await this.#reopen(error, opened.session, signal);
+        if (!(await this.#isClosedByOuterRun(error, opened.session, signal))) {
+          opened = await this.#reopen(error, opened.session, signal);
+          continue;
+        }
       }
+      await Promise.all([this.releaseGuard(), abandon(this.#parts.client, opened.session, this.#held)]);
+      this.#held = undefined;
+      opened = await this.#open(signal);
     }
   }
 
@@ -128,7 +136,13 @@ export class Acquisition {
     return opened;
   }
 
-  async #acquireIn(opened: RunSession, signal: AbortSignal): Promise<Acquired> {
+  async #isClosedByOuterRun(error: unknown, { id }: ClientSession, signal: AbortSignal): Promise<boolean> {
+    const hasEnded = error instanceof CliError && error.failure.code === "session-expired";
+    return hasEnded && isOrphanedIn(this.#parts.client, id, signal);
+  }
+
+  /** Returns "orphaned" if the outer run may close the session without seeing the claim (`borrowers.ts`). */
+  async #acquireIn(opened: RunSession, signal: AbortSignal): Promise<Acquired | "orphaned"> {
     const { plan, client, options } = this.#parts;
     const { session } = opened;
     const sentAtMs = session.clock.now();
@@ -157,10 +171,22 @@ export class Acquisition {
       isStandby: plan.isElection,
       signal,
     };
-    const { owner, ...held } = await this.#wait(plan.name, (waiting) =>
-      claimNested({ ...request, ...waiting, owner: opened.owner }, { holds, sentAtMs }),
-    );
+    const isOrphaned = (): Promise<boolean> => isOrphanedIn(client, session.id, signal);
+    // Check as soon as a claim is queued, so that it keeps its position if the outer run ends meanwhile.
+    const earlyChecks = new Map<string | undefined, Promise<boolean | undefined>>();
+    const { owner, ...held } = await this.#wait(plan.name, (shared) => {
+      const waiting: Waiting["waiting"] = (queued) => {
+        if (!earlyChecks.has(queued.claimId))
+          earlyChecks.set(
+            queued.claimId,
+            isOrphaned().catch(() => undefined),
+          );
+        shared.waiting(queued);
+      };
+      return claimNested({ ...request, ...shared, waiting, owner: opened.owner }, { holds, sentAtMs });
+    });
     this.#held = held;
+    if ((await earlyChecks.get(held.hold.claimId)) ?? (await isOrphaned())) return "orphaned";
     this.#reportAcquired(held);
     const claimIds = [...new Set([...holds, held.hold].map(({ claimId }) => claimId))];
     const acquired = { ...opened, owner, held, lockDelayMs, claimIds, guard: undefined };

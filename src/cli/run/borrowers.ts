@@ -1,18 +1,44 @@
 /**
  * Ends a run's use of its session. Closing a session frees its locks at once, so it must stay open for a nested
  * run that outlives the command: one that has detached, or that `--leftovers ignore` has left running.
+ *
+ * The outer run ends its claim and then reads the session's claims. A nested run creates its claim and then
+ * reads the enclosing ones. At least one sees the other's write, so either the session stays open, or the
+ * nested run moves to its own session before it starts its command.
  */
-import type { SessionView } from "../../api/types.ts";
+import type { ClaimView, SessionView } from "../../api/types.ts";
 import { type ClientSession, isScopedClaim } from "../../clients/typescript/cli-claims.ts";
 import { viewOf } from "../../clients/typescript/cli-values.ts";
+import { mustSucceed } from "../api-failure.ts";
 import { releaseMsMax } from "../claims.ts";
 import type { HttpClient } from "../http-client.ts";
+import { readEnclosingClaims } from "./enclosing-claims.ts";
 import { processTable } from "./processes.ts";
 
 /** A session that stays open is renewed by the nested runs, and expires after the last one. */
 export async function closeUnlessBorrowed(client: HttpClient, session: ClientSession): Promise<void> {
   if (session.isOwn && isInherited(session) && (await mayHaveNestedClaims(client, session))) session.stop();
   else await session.close();
+}
+
+/**
+ * Returns true if a run opened this session, and all enclosing runs' holds have ended, other than by the loss
+ * of the session. Does not renew the session. Rejects with CliError, or with the signal's reason.
+ */
+export async function isOrphanedIn(
+  client: HttpClient,
+  sessionId: string,
+  signal: AbortSignal,
+): Promise<boolean> {
+  if (process.env["HOLDFAST_RUN_SESSION"] !== sessionId) return false;
+  const responses = await readEnclosingClaims(client, signal);
+  if (responses.length === 0 || responses.some(({ status }) => status === 403)) return false;
+  return responses
+    .filter(({ status }) => status !== 404)
+    .map((response) => mustSucceed<ClaimView>(response).body)
+    .every(
+      (claim) => claim.state === "ended" && !["session-expired", "session-killed"].includes(claim.reason),
+    );
 }
 
 /** Without a live process, a remaining claim is that of a nested run that was killed. */

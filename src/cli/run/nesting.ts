@@ -4,14 +4,14 @@
  * for example under `make -j`, exclude each other like any two clients.
  */
 
-import { isClaimId } from "../../api/names.ts";
 import type { ClaimView, HeldClaimView } from "../../api/types.ts";
-import { getClaim, hasResource, holdOfOwner, isScopedClaim } from "../../clients/typescript/cli-claims.ts";
+import { hasResource, holdOfOwner, isScopedClaim } from "../../clients/typescript/cli-claims.ts";
 import { namesIn, parseProblem, resourcesIn } from "../../clients/typescript/cli-values.ts";
 import { mustSucceed } from "../api-failure.ts";
 import { type ClaimRequest, claim, type HeldClaim } from "../claims.ts";
 import { CliError, exitCodes } from "../exit-codes.ts";
 import type { HttpClient } from "../http-client.ts";
+import { readEnclosingClaims } from "./enclosing-claims.ts";
 import { newOwner } from "./session.ts";
 
 /** Returns the enclosing runs' claims that are still held, outermost first. Rejects with CliError. */
@@ -19,9 +19,7 @@ export async function enclosingHolds(
   client: HttpClient,
   signal?: AbortSignal,
 ): Promise<readonly HeldClaimView[]> {
-  const { HOLDFAST_CLAIMS = "", HOLDFAST_CLAIM = "" } = process.env;
-  const ids = new Set([...HOLDFAST_CLAIMS.split(" "), HOLDFAST_CLAIM].filter(isClaimId));
-  const responses = await Promise.all([...ids].map((id) => getClaim(client.request, id, { signal })));
+  const responses = await readEnclosingClaims(client, signal);
   // Skip claims that belong to another cluster or token.
   const found = responses.filter(({ status }) => status !== 404 && status !== 403);
   return found.map((response) => mustSucceed<ClaimView>(response).body).filter((one) => one.state === "held");

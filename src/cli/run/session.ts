@@ -19,6 +19,7 @@ import { CliError, type CliFailure, exitCodes } from "../exit-codes.ts";
 import type { HttpClient } from "../http-client.ts";
 import { holderOf, sessionIdOf } from "../operands.ts";
 import { borrowSession, openNamed, openSession } from "../sessions.ts";
+import { isOrphanedIn } from "./borrowers.ts";
 import type { RunOptions } from "./plan.ts";
 import type { RunReport } from "./report.ts";
 
@@ -112,15 +113,17 @@ async function borrow(from: {
   readonly signal: AbortSignal;
 }): Promise<ClientSession | keyof typeof skipReasons> {
   const { client, id, isNested, signal } = from;
+  // If this run has no endpoint in common with the enclosing run, it is using a different cluster.
+  const inherited = process.env["HOLDFAST_ENDPOINTS"]?.split(",") ?? [];
+  const isElsewhere =
+    inherited.length > 0 && !inherited.some((endpoint) => client.endpoints.includes(endpoint));
+  if (await isOrphanedIn(client, id, signal)) return isElsewhere ? "elsewhere" : "run-ended";
   try {
     return await borrowSession(client, id, signal);
   } catch (error) {
     if (!(error instanceof CliError) || !["not-found", "session-expired"].includes(error.failure.code))
       throw error;
-    // If this run has no endpoint in common with the enclosing run, it is using a different cluster.
-    const inherited = process.env["HOLDFAST_ENDPOINTS"]?.split(",") ?? [];
-    if (inherited.length > 0 && !inherited.some((endpoint) => client.endpoints.includes(endpoint)))
-      return "elsewhere";
+    if (isElsewhere) return "elsewhere";
     if (isNested && isOfEndedRun(error.failure)) return "run-ended";
     const detail = `the session of the enclosing run has ended: ${error.failure.detail}`;
     throw new CliError({ exitCode: exitCodes.notAcquired, code: "session-expired", detail }, error);
@@ -173,6 +176,8 @@ export function childEnvironment(
   const [name = ""] = names;
   const lock = view.resources.flatMap((one) => ("lock" in one && one.lock === name ? [one] : []))[0];
   const { HOLDFAST_NODE_OPTIONS, ...inherited } = process.env;
+  const isOfRun =
+    (session.isOwn && !session.isNamedHolder) || inherited["HOLDFAST_RUN_SESSION"] === session.id;
   return {
     ...inherited,
     // The standalone archive hides NODE_OPTIONS from its bundled Node.js (release.mjs). Restore the variable
@@ -190,6 +195,7 @@ export function childEnvironment(
     HOLDFAST_CLAIM: hold.claimId,
     HOLDFAST_CLAIMS: claimIds.join(" "),
     HOLDFAST_SESSION: session.id,
+    HOLDFAST_RUN_SESSION: isOfRun ? session.id : undefined,
     HOLDFAST_ENDPOINTS: client.endpoints.join(","),
     HOLDFAST_OWNER: owner,
   };

@@ -25,9 +25,10 @@ export const runVariables = {
   HOLDFAST_CLAIM: "The claim ID.",
   HOLDFAST_CLAIMS: "All enclosing runs' claim IDs, space-separated, for nested runs.",
   HOLDFAST_MONITORED: "Those with `--overdue-after`.",
-  HOLDFAST_RUNS: "Random markers by which this run and enclosing runs recognize their processes.",
+  HOLDFAST_RUNS: "Random markers by which runs recognize their processes.",
   HOLDFAST_SESSION: "The session ID. It is a secret: it can release the lock.",
-  HOLDFAST_ENDPOINTS: "The configured nodes, followed by those that the run discovered.",
+  HOLDFAST_RUN_SESSION: "The same, if run-owned.",
+  HOLDFAST_ENDPOINTS: "The configured nodes, then the discovered ones.",
   HOLDFAST_OWNER: "The claim's owner.",
 };
 
