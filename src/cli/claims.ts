@@ -204,6 +204,9 @@ function denialFailure(
 const notAcquired: Readonly<Record<string, string>> = {
   "wait-timeout": "not acquired in time",
   refused: "not acquired in time",
+  // A broken connection causes these two. The claim is sent again unless the wait is over.
+  cancelled: "not acquired in time",
+  forgotten: "not acquired in time",
   superseded: "not acquired: superseded by a newer claim",
 };
 

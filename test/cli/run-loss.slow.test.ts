@@ -619,6 +619,18 @@ test.each([[], ["-n"]])(
   },
 );
 
+test.each(["cancelled", "forgotten"])("a claim that is %s as its wait ends is a timeout", async (reason) => {
+  await serve({
+    acquire: () => ({ status: 202, body: { claimId: "3f9a_1", state: "waiting" } }),
+    // This handler also gets the long poll.
+    release: () => ({ status: 200, body: { claimId: "3f9a_1", state: "ended", reason } }),
+  });
+
+  const result = await runToEnd(runArgs("-w", "1ms", "--", "true"));
+
+  expect(result).toMatchObject({ code: 75, stderr: expect.stringContaining("not acquired in time") });
+});
+
 test("a nested run releases its claim if the acquire fails with an internal server error", async () => {
   const { requests } = await serve({
     keep: () => ({ status: 200, body: session }),
