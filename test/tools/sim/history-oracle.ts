@@ -92,7 +92,8 @@ export class HistoryOracle {
     const lost = [...this.#claims];
     this.#claims.clear();
     for (const [key, claim] of lost) {
-      const end = { at: claim.request.at, wallMs, reason: "session-killed", ...claim.end, revision };
+      const { at } = claim.grant ?? claim.request;
+      const end = { at, wallMs, reason: "session-killed", ...claim.end, revision };
       this.#claims.set(`lost ${key}`, { ...claim, request: { ...claim.request, revision }, end });
     }
   }

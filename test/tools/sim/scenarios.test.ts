@@ -350,6 +350,8 @@ describe("random partitions", () => {
       clients: 4,
       faultyMs: 10_000,
       everyMs: 1_500,
+      // The checks of an overloaded seed presume a leader that keeps its quorum.
+      isOverloaded: false,
     } as const;
 
     const { violation, faults, operations } = await run(seed, { plan });

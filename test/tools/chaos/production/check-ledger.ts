@@ -5,8 +5,10 @@ export function findConflicts(ledger: Ledger): readonly string[] {
   const holders = new Map<string, readonly Hold[]>();
   return ledger.holds.flatMap((hold) => {
     const { task, begin } = hold;
+    // A killed command writes no end. If it is still running, it writes one later, which takes precedence.
     const others = (holders.get(task.name) ?? []).filter(
-      (other) => ((other.end ?? other.task.instance.exited)?.line ?? Infinity) > begin.line,
+      (other) =>
+        ((other.end ?? other.task.result ?? other.task.instance.exited)?.line ?? Infinity) > begin.line,
     );
     holders.set(task.name, [...others, hold]);
     const isAllowed =

@@ -39,6 +39,8 @@ describe("the ledger's checks", () => {
     ["findConflicts", 0, `${held("exclusive")}; 1 end finished; ${held("exclusive", 2)}`],
     ["findConflicts", 0, `${held("exclusive")}; 1 exited; ${held("exclusive", 2)}`],
     ["findConflicts", 0, `${held("shared")}; ${held("shared", 2)}`],
+    ["findConflicts", 0, `${held("once")}; 1 result lock-lost; ${held("once", 2)}`],
+    ["findConflicts", 1, `${held("once")}; 1 result lock-lost; ${held("once", 2)}; 1 end finished`],
     ["findConflicts", 1, `${held("shared")}; ${held("exclusive", 2)}`],
     ["findConflicts", 1, `event losses; ${held("elect")}; ${held("elect", 2)}`],
     ["findConflicts", 1, `${held("once")}; 1 exited; ${held("once", 2)}; 1 end finished`],
