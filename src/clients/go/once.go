@@ -122,7 +122,8 @@ func (j job) isDueAfter(note string) (bool, error) {
 // recordWhileHeld retries for as long as the hold is valid, because the next holder would otherwise repeat the job.
 func (j job) recordWhileHeld(l *Lock) error {
 	err := j.record(l)
-	for errors.Is(err, ErrUnavailable) && l.Err() == nil && sleep(l.ctx, retryPause) {
+	// A rejected token may be replaced. If it is not, renewals fail too, which ends the hold.
+	for (errors.Is(err, ErrUnavailable) || hasCode(err, "unauthenticated")) && l.Err() == nil && sleep(l.ctx, retryPause) {
 		err = j.record(l)
 	}
 	if err != nil {

@@ -79,6 +79,8 @@ async function runJob<T>(clock: ElapsedClock, hold: Hold, job: Job, work: Work<T
 }
 
 const recordRetryMs = 200;
+/** A rejected token may be replaced. If it is not, renewals fail too, which ends the hold. */
+const recordRetryCodes = ["unavailable", "indeterminate", "unauthenticated"];
 
 /** Retries for as long as the hold is valid, because the next holder would otherwise repeat the job. */
 async function record({ host }: ElapsedClock, hold: Hold, job: Job): Promise<void> {
@@ -86,8 +88,7 @@ async function record({ host }: ElapsedClock, hold: Hold, job: Job): Promise<voi
     try {
       return await untilAborted(hold.recordJob(job), hold.signal);
     } catch (error) {
-      if (!(error instanceof HoldfastError) || !["unavailable", "indeterminate"].includes(error.code))
-        throw error;
+      if (!(error instanceof HoldfastError) || !recordRetryCodes.includes(error.code)) throw error;
       await sleep(recordRetryMs, hold.signal, host);
     }
   }

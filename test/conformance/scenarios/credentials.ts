@@ -305,4 +305,25 @@ export const credentials: readonly Scenario[] = [
       await scene.until("the release", async () => (await scene.operator.heldUnder("")).length === 0);
     },
   },
+  {
+    title: "records a job once its supplier replaces a rejected token",
+    needs: ["refresh"],
+    cluster: startSecuredCluster,
+    async run(scene) {
+      const tokenFile = await issueToken(scene);
+      const { client, proxy } = await scene.client({ tokenFile });
+      const call = client.send("work", { name: scene.name("a"), via: "once" });
+      await scene.untilEvent(client, call, "working");
+      const rotation = { newSecret: true, oldSecretMs: 0 };
+      const { token } = await scene.operator.request("PUT", "tokens/worker", rotation);
+      proxy.reset();
+
+      await client.call("resume", { hold: call.id });
+      await scene.until("two rejections", () => supplierCalls(client) > 2);
+      writeFileSync(tokenFile, String(token));
+
+      await succeeded(call);
+      expect((await scene.operator.lock(scene.name("a"))).note).toBe("k");
+    },
+  },
 ];

@@ -62,7 +62,8 @@ class Job:
             try:
                 return self._record(hold)
             except HoldfastError as error:
-                if error.code != "unavailable":
+                # A rejected token may be replaced. If it is not, renewals fail too, which ends the hold.
+                if error.code not in ("unavailable", "unauthenticated"):
                     text = (
                         f"the job under {hold.name} succeeded, but may run again because it was not recorded"
                     )

@@ -2,6 +2,7 @@ package com.example.holdfast;
 
 import java.time.Duration;
 import java.util.Map;
+import java.util.Set;
 import java.util.concurrent.TimeUnit;
 
 /** The rules of {@code holdfast run --once} and {@code --newer}. The lock's note records a success. */
@@ -81,7 +82,8 @@ final class Once {
         write(hold, lock);
         return;
       } catch (HoldfastException e) {
-        if (!Watch.isTransient(e) && !e.code().equals("internal") && !e.code().equals("overloaded")) {
+        // A rejected token may be replaced. If it is not, renewals fail too, which ends the hold.
+        if (!Watch.isTransient(e) && !Set.of("internal", "overloaded", "unauthenticated").contains(e.code())) {
           String message = "The job under lock \"" + lock + "\" succeeded, but was not recorded and may run again: ";
           throw new NotRecordedException(message + e.getMessage(), e);
         }
