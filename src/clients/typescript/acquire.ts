@@ -106,7 +106,7 @@ async function sendClaims(context: AcquireContext, request: AcquireRequest): Pro
     const session = await untilCancelled(context.session(), request);
     const waitMs = Math.floor(Math.min(Math.max(0, leftMsOf(call)), call.limitMs));
     const sentAtMs = context.clock.now();
-    const result = await new ClaimAttempt(context, session, request, waitOrigin).run(waitMs);
+    const result = await new ClaimAttempt(context, session, request, waitOrigin).run(waitMs, leftMsOf(call));
     if (result.kind === "acquired") return result;
     if (result.kind === "session-over") {
       const error = closedError(session, request);

@@ -67,8 +67,10 @@ export class ClaimAttempt {
     this.#sentAtMs = context.clock.now();
   }
 
-  async run(waitMs: number): Promise<AttemptResult> {
-    const response = await untilCancelled(this.#decide(this.#fields(waitMs)), this.#request).catch(
+  /** `waitMs` limits this claim, and `leftMs` the whole call. */
+  async run(waitMs: number, leftMs: number): Promise<AttemptResult> {
+    const untilMs = this.#session.clock.now() + leftMs;
+    const response = await untilCancelled(this.#decide(this.#fields(waitMs), untilMs), this.#request).catch(
       async (error: unknown) => {
         // The claim may already have been granted, or may be granted later. No caller would release it, so
         // release it here.
@@ -115,21 +117,22 @@ export class ClaimAttempt {
   }
 
   /** Sends the claim and waits for the decision. Returns undefined if the session ends first. */
-  async #decide(fields: ClaimFields): Promise<ClaimResponse | DeniedAttempt | undefined> {
+  async #decide(fields: ClaimFields, untilMs: number): Promise<ClaimResponse | DeniedAttempt | undefined> {
     const { queueing, clock } = this.#context;
     const { onEvent, latest, maxHoldMs } = this.#request;
     const session = this.#session;
     const isFollowed = onEvent !== undefined || latest !== undefined;
-    const first = await queueing.submit(session, fields, () => {
+    const queued = (): void => {
       this.#isQueued = true;
       if (isFollowed) this.#queued();
-    });
+    };
+    const first = await queueing.submit(session, fields, queued, untilMs);
     if (first === undefined) return undefined;
     let response = parseClaim(first);
     if (response.kind === "waiting") {
       this.#isQueued = true;
       this.#reportWait(response.claim);
-      const decided = await queueing.decided(session, this.#claimId, response.claim);
+      const decided = await queueing.decided(session, this.#claimId, response.claim, untilMs);
       if (decided === undefined) return undefined;
       response = parseClaim(decided);
     }

@@ -128,4 +128,30 @@ export const outages: readonly Scenario[] = [
       expect(await errors()).toEqual(["other", "other"]);
     },
   },
+  ...[true, false].map(
+    (hasWebSockets): Scenario => ({
+      title: `ends only a limited wait while a proxy ${hasWebSockets ? "with" : "without"} WebSockets returns 503`,
+      needs: ["callbacks"],
+      async run(scene) {
+        const name = scene.name("a");
+        // The lease outlasts the scenario, so it cannot end the wait.
+        const { client, proxy } = await scene.client({ timeoutMs });
+        if (!hasWebSockets) proxy.gateway = { failures: 0, timeoutMs: 60_000 };
+        const rival = await scene.operator.compete(name);
+        await (await scene.operator.compete(`${name}-limited`)).granted();
+        const unlimited = client.request(name);
+        await scene.untilQueued(name);
+        const limited = client.request(`${name}-limited`, { waitMs: 5_000 });
+        await scene.untilQueued(`${name}-limited`);
+        await client.lock(`${name}-free`);
+
+        proxy.respondItself({ status: "503 Service Unavailable" });
+        expect(await limited.reply).toHaveProperty("error");
+
+        proxy.respondItself(undefined);
+        await rival.release();
+        await succeeded(unlimited);
+      },
+    }),
+  ),
 ];
