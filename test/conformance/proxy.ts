@@ -47,6 +47,8 @@ export class ClientProxy {
   hasSeenToken = false;
   /** If set, the proxy behaves like a load balancer without WebSocket support. */
   gateway: Gateway | undefined;
+  /** Each new connection takes one of these URLs in place of its node's, like a TCP load balancer's stray backend. */
+  strays: string[] = [];
   /** The proxy's URL for each node's URL. */
   readonly #urls = new Map<string, string>();
   readonly #servers: Server[] = [];
@@ -139,7 +141,7 @@ export class ClientProxy {
 
   #accept(nodeUrl: string, client: Socket): void {
     if (this.isDown) return void client.resetAndDestroy();
-    const { port } = new URL(this.#diverted.get(nodeUrl) ?? nodeUrl);
+    const { port } = new URL(this.strays.shift() ?? this.#diverted.get(nodeUrl) ?? nodeUrl);
     const node = connect({ host: "127.0.0.1", port: Number(port), noDelay: true });
     const link: Link = { nodeUrl, client, node, backlog: [] };
     this.#links.add(link);

@@ -12,6 +12,9 @@ import (
 // checkTimeout is short, so that a dead endpoint does not delay the first lock for long.
 const checkTimeout = 300 * time.Millisecond
 
+// confirmations is how many times in a row an endpoint must report another cluster. A load balancer may have stray backends.
+const confirmations = 16
+
 const replacedDetail = "the cluster was replaced, for example by a restore"
 
 // identity is one cluster. A session belongs to the one in which it was opened.
@@ -79,24 +82,37 @@ func (n *nodes) survey() chan struct{} {
 	ctx, cluster, done := n.background, n.cluster, make(chan struct{})
 	ids := map[string]string{} // By endpoint.
 	var all sync.WaitGroup
+	isConfirmed := false
+	reportsOther := func(address string) bool {
+		view, _ := n.exchange(ctx, address, probeRequest, attemptTimeout)
+		n.mutex.Lock()
+		defer n.mutex.Unlock()
+		if view.reportedCluster() == "" || n.cluster != cluster {
+			return false
+		}
+		n.handleReport(ids, address, view)
+		return cluster.id != "" && cluster.id != view.reportedCluster()
+	}
 	n.surveys++
 	for _, address := range n.given {
 		all.Add(1)
 		go func(address string) {
 			defer all.Done()
-			view, _ := n.exchange(ctx, address, probeRequest, attemptTimeout)
+			for i := 0; i < confirmations; i++ {
+				if !reportsOther(address) {
+					return
+				}
+			}
 			n.mutex.Lock()
 			defer n.mutex.Unlock()
-			if view.reportedCluster() != "" && n.cluster == cluster {
-				n.handleReport(ids, address, view)
-			}
+			isConfirmed = true
 		}(address)
 	}
 	go func() {
 		all.Wait()
 		n.mutex.Lock()
 		defer n.mutex.Unlock()
-		if n.surveys--; ctx.Err() == nil && n.cluster == cluster {
+		if n.surveys--; isConfirmed && ctx.Err() == nil && n.cluster == cluster {
 			n.maybeAdopt(ids)
 		}
 		close(done)

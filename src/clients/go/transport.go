@@ -153,6 +153,9 @@ func (t *transport) send(ctx context.Context, base string, r request, clusterID,
 	if err != nil {
 		return result, err
 	}
+	if received.StatusCode == http.StatusMisdirectedRequest {
+		pool.CloseIdleConnections() // A TCP load balancer may pick a better backend for the next one.
+	}
 	result.status, result.location = received.StatusCode, received.Header.Get("Location")
 	if result.node = received.Header.Get("Holdfast-Node"); result.node == "" {
 		return result, nil

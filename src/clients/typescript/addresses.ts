@@ -30,6 +30,8 @@ export interface AddressesOptions {
 export const localView = { method: "GET", path: "/v1/cluster", isDirect: true } as const;
 const probeMsMax = 5_000;
 const queryMsMax = 2_000;
+/** How many times in a row an endpoint must report another cluster before it is adopted. */
+const confirmations = 16;
 
 export class Addresses {
   readonly host: ClientHost;
@@ -144,9 +146,9 @@ export class Addresses {
   }
 
   /** Queries a configured endpoint, whichever cluster it belongs to. */
-  async identify(origin: string): Promise<Attempt> {
+  async identify(origin: string, closesConnection = false): Promise<Attempt> {
     const query = (base: string): Promise<Attempt> =>
-      attempt(this.host, base, localView, { timeoutMs: queryMsMax });
+      attempt(this.host, base, { ...localView, closesConnection }, { timeoutMs: queryMsMax });
     const result = await query(origin);
     return hasPath(origin) && isNoRoute(result) ? query(new URL(origin).origin) : result;
   }
@@ -165,17 +167,22 @@ export class Addresses {
 
   /**
    * Adopts the cluster at a configured endpoint, unless one of them still belongs to the current cluster. That
-   * includes the same endpoint, which may be a load balancer with one stray backend.
+   * includes the same endpoint, which may be a load balancer with stray backends.
    */
   #maybeReplace(clusterId: string): Promise<void> {
     const cluster = this.#cluster;
     this.#replacement ??= new Promise<boolean>((resolve) => {
-      const check = async (other: string): Promise<string | undefined> => {
-        const { clusterId: reported } = await this.identify(other);
-        if (reported === cluster.id) resolve(false);
-        return reported;
+      let isRefuted = false;
+      const check = async (other: string): Promise<boolean> => {
+        for (let i = 0; i < confirmations && !isRefuted; i++) {
+          const { clusterId: reported } = await this.identify(other, true);
+          isRefuted ||= reported === cluster.id;
+          if (isRefuted) resolve(false);
+          if (reported !== clusterId) return false;
+        }
+        return !isRefuted;
       };
-      void Promise.all(this.schemes.origins.map(check)).then((ids) => resolve(ids.includes(clusterId)));
+      void Promise.all(this.schemes.origins.map(check)).then((results) => resolve(results.includes(true)));
     }).then((isReplaced) => {
       this.#replacement = undefined;
       if (!isReplaced) return;

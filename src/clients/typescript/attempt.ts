@@ -34,6 +34,8 @@ export interface ApiRequest {
   readonly signal?: AbortSignal | undefined;
   /** True if the request must be served by the addressed node rather than by the leader. */
   readonly isDirect?: boolean;
+  /** True if the connection must not be reused, so that a TCP load balancer picks a backend again. */
+  readonly closesConnection?: boolean;
   /** True for an operator's lookup before a revoke or kill, which an overloaded node still serves. */
   readonly isUrgent?: boolean;
   /** The cluster that the request's session belongs to. Default: the client's current cluster. */
@@ -207,7 +209,7 @@ export async function attempt(
 }
 
 function headersOf(
-  { body, sessionId, isUrgent }: ApiRequest,
+  { body, sessionId, isUrgent, closesConnection }: ApiRequest,
   passOn: boolean,
   clusterId: string | undefined,
 ): Record<string, string> {
@@ -217,6 +219,7 @@ function headersOf(
     ...(sessionId === undefined ? {} : { "holdfast-session": sessionId }),
     ...(clusterId === undefined ? {} : { [clusterHeader]: clusterId }),
     ...(passOn && { [passOnHeader]: "yes" }),
+    ...(closesConnection === true && { connection: "close" }),
     ...(isUrgent === true && { [urgentHeader]: "yes" }),
   };
 }

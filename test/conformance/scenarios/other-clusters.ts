@@ -102,4 +102,25 @@ export const otherClusters: readonly Scenario[] = [
       expect(await client.holds(hold)).toBe(true);
     },
   },
+  {
+    title: "stays in its cluster if a load balancer sends several connections in a row to another",
+    needs: ["shutdown"],
+    cluster: () => startCluster(1),
+    async run(scene) {
+      const other = await startOther(scene);
+      const { client, proxy } = await scene.client();
+      const hold = await client.lock(scene.name("a"));
+      await (await scene.operator.compete(scene.name("b"))).granted();
+
+      for (const gateway of [undefined, { failures: 0, timeoutMs: 60_000 }]) {
+        proxy.gateway = gateway;
+        proxy.strays = Array.from({ length: 6 }, () => other);
+        proxy.reset();
+
+        const reply = await client.request(scene.name("b"), { waitMs: 0 }).reply;
+        expect(reply).toMatchObject({ error: "not-acquired" });
+        expect(await client.holds(hold)).toBe(true);
+      }
+    },
+  },
 ];

@@ -199,6 +199,7 @@ class _Connection:
             raise ValueError("invalid status line")
         status, headers = int(code), self._read_headers()
         self.is_reusable = version == "HTTP/1.1" and "close" not in headers.get("connection", "").lower()
+        self.is_reusable &= status != 421  # A TCP load balancer may pick a better backend for the next one.
         if status < 200 or status in (204, 304):
             body = b""
         elif "chunked" in headers.get("transfer-encoding", "").lower():

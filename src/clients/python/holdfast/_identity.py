@@ -17,6 +17,8 @@ REPLACED = "the cluster was replaced, for example by a restore"
 # A dead endpoint must not delay the first lock for long. A later response still counts for the next.
 _CHECK_SECONDS = 0.3
 _SURVEY_SECONDS_MAX = 10.0
+# How many times in a row an endpoint must report another cluster. A load balancer may have stray backends.
+_CONFIRMATIONS = 16
 
 
 class Cluster:
@@ -65,17 +67,26 @@ class Identity:
         """Requests every configured endpoint's cluster ID, and adopts a new one that all responses have."""
         cluster, pending = self.cluster, set(self._addresses.given)
         ids: dict[str, str] = {}
+        confirmed: set[str] = set()
 
         def query(origin: str) -> None:
-            with contextlib.suppress(Exception):  # An endpoint that does not respond is no evidence.
-                reported = self._identify(origin)
-                if reported and self.cluster is cluster:
-                    ids[origin] = reported
-                    self._first_ids.setdefault(origin, reported)
-                    self._compare(dict(ids))
+            for _ in range(_CONFIRMATIONS):
+                reported = ""
+                with contextlib.suppress(Exception):  # An endpoint that does not respond is no evidence.
+                    reported = self._identify(origin)
+                if not reported or self.cluster is not cluster:
+                    break
+                ids[origin] = reported
+                self._first_ids.setdefault(origin, reported)
+                self._compare(dict(ids))
+                if cluster.id in ("", reported):
+                    break
+            else:
+                confirmed.add(origin)
             pending.discard(origin)
             if not pending:
-                self._maybe_adopt(cluster, ids)
+                if confirmed:
+                    self._maybe_adopt(cluster, ids)
                 self._surveying_until = 0
 
         self._surveying_until = time.monotonic() + _SURVEY_SECONDS_MAX

@@ -6,6 +6,8 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
+import java.util.function.Consumer;
+import java.util.function.Predicate;
 
 /**
  * Keeps a client in one cluster. Only its configured endpoints can move it to another, as after a restore. Detects
@@ -15,6 +17,8 @@ final class ClusterIdCheck {
   private static final long FIRST_RESPONSE_MS = 2_000;
   /** Short, so that a dead endpoint does not delay the first lock for long. */
   private static final long OTHER_RESPONSES_MS = 300;
+  /** How many times in a row an endpoint must report another cluster. A load balancer may have stray backends. */
+  private static final int CONFIRMATIONS = 16;
 
   Identity current;
 
@@ -96,20 +100,40 @@ final class ClusterIdCheck {
     surveying = scope;
     Set<String> pending = new HashSet<>(nodes.given);
     Map<String, String> ids = new LinkedHashMap<>();
+    Set<String> confirmed = new HashSet<>();
     for (String address : nodes.given) {
-      cluster.routes.send(address, Request.probe(), scope, response -> {
-        if (!response.reportedCluster().isEmpty() && current == before) {
-          handleReport(ids, address, response);
-          onReport.run();
+      Predicate<Response> reportsOther = response -> {
+        if (response.reportedCluster().isEmpty() || current != before) {
+          return false;
+        }
+        handleReport(ids, address, response);
+        onReport.run();
+        return !before.id.isEmpty() && !before.id.equals(response.reportedCluster());
+      };
+      probeWhile(address, scope, CONFIRMATIONS, reportsOther, isConfirmed -> {
+        if (isConfirmed) {
+          confirmed.add(address);
         }
         if (pending.remove(address) && pending.isEmpty()) {
-          if (current == before) {
+          if (current == before && !confirmed.isEmpty()) {
             maybeAdopt(ids);
           }
           scope.finish(done);
         }
       });
     }
+  }
+
+  /** Sends up to {@code count} probes in a row, and reports whether all responses passed the test. */
+  private void probeWhile(String address, Scope scope, int count, Predicate<Response> test, Consumer<Boolean> then) {
+    cluster.routes.send(address, Request.probe(), scope, response -> {
+      boolean hasPassed = test.test(response);
+      if (hasPassed && count > 1) {
+        probeWhile(address, scope, count - 1, test, then);
+      } else {
+        then.accept(hasPassed);
+      }
+    });
   }
 
   private void handleReport(Map<String, String> ids, String address, Response view) {
