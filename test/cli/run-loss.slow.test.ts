@@ -33,7 +33,7 @@ const held = {
 
 type Handlers = Partial<
   Record<
-    "open" | "keep" | "acquire" | "release" | "close" | "lock" | "reserve",
+    "open" | "read" | "keep" | "acquire" | "release" | "close" | "lock" | "reserve",
     (request: StubRequest) => StubResponse
   >
 >;
@@ -45,12 +45,14 @@ function kindOf({ method, url }: StubRequest): keyof Handlers | "cluster" {
   if (url.startsWith("/v1/locks/")) return "lock";
   if (url.startsWith("/v1/cluster")) return "cluster";
   if (url.startsWith("/v1/claims/")) return "release";
+  if (method === "GET") return "read";
   return method === "DELETE" ? "close" : "open";
 }
 
 async function serve(handlers: Handlers): Promise<Stub> {
   const defaults: Record<keyof Handlers | "cluster", StubResponse> = {
     open: { status: 201, body: session },
+    read: { status: 200, body: { ...session, claims: [], claimCount: 0 } },
     keep: { status: 200, body: session },
     acquire: { status: 200, body: held },
     release: { status: 200, body: { claimId: "3f9a_1", state: "ended", reason: "released" } },
@@ -258,9 +260,10 @@ describe("a keepalive response reporting that the hold has ended", () => {
 
     expect(result).toMatchObject({ code: 90, stdout: "ready\ncleaned\n" });
     expect(lost).toMatchObject({ cause: "claim-ended", reason: "forced" });
-    const last = requests.slice(-2).map(({ method, body }) => [method, body]);
+    const last = requests.slice(-3).map(({ method, body }) => [method, body]);
     expect(last).toEqual([
       ["POST", '{"seen":9}'],
+      ["GET", ""],
       ["DELETE", ""],
     ]);
     expect(requests.filter(({ body }) => body.includes("seen"))).toHaveLength(1);

@@ -73,6 +73,23 @@ describe("after the outer run has left its session open", () => {
   });
 });
 
+it.each([0, 100])(
+  "a run on another host keeps its lock, in a session with %i other claims",
+  async (count) => {
+    const [outer, wanted] = [enter([name()]), name()];
+    const sessionId = (await outer.inside())["HOLDFAST_SESSION"];
+    const acquire = (lockName: string, claimId: string) =>
+      request("POST", `/v1/locks/${lockName}:acquire`, { sessionId, claimId });
+    await Promise.all(Array.from({ length: count }, () => acquire(name(), `other-${name()}`)));
+    // No process on this host shows that the claim is in use.
+    expect((await acquire(wanted, `run_${wanted}`)).status).toBe(200);
+
+    await outer.leave();
+
+    expect(await lock(wanted)).toMatchObject({ holders: [{}] });
+  },
+);
+
 it.each(["before", "after"])(
   "a run that acquires just %s the session closes keeps its lock",
   async (when) => {

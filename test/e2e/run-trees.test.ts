@@ -126,7 +126,7 @@ class Trial {
       }
     } else if (ending === "leftovers") writeFileSync(join(this.#directory, "stop-command"), "");
     else process.kill(run, ending === "signal" ? "SIGTERM" : "SIGKILL");
-    // The lock of a killed nested run is held until the outer run ends, which releases it at once.
+    // The lock of a killed nested run is held until the outer run has ended and its session expires.
     if (ending === "KILL") writeFileSync(join(this.#directory, "stop-outer"), "");
   }
 

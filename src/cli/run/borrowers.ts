@@ -13,11 +13,10 @@ import { mustSucceed } from "../api-failure.ts";
 import { releaseMsMax } from "../claims.ts";
 import type { HttpClient } from "../http-client.ts";
 import { readEnclosingClaims } from "./enclosing-claims.ts";
-import { processTable } from "./processes.ts";
 
 /** A session that stays open is renewed by the nested runs, and expires after the last one. */
 export async function closeUnlessBorrowed(client: HttpClient, session: ClientSession): Promise<void> {
-  if (session.isOwn && isInherited(session) && (await mayHaveNestedClaims(client, session))) session.stop();
+  if (session.isOwn && !session.isOver && (await mayHaveNestedClaims(client, session))) session.stop();
   else await session.close();
 }
 
@@ -41,18 +40,15 @@ export async function isOrphanedIn(
     );
 }
 
-/** Without a live process, a remaining claim is that of a nested run that was killed. */
-function isInherited({ id }: ClientSession): boolean {
-  const since = processTable.read(process.pid)?.startedAt ?? 0;
-  return processTable
-    .list()
-    .filter(({ startedAt, isZombie }) => startedAt >= since && !isZombie)
-    .some(({ pid }) => processTable.environmentOf(pid).includes(`HOLDFAST_SESSION=${id}`));
-}
-
+/**
+ * A claim counts even if its run seems to have been killed. The process table cannot prove that: the run may
+ * belong to another user, or be in a container or on another host.
+ */
 async function mayHaveNestedClaims(client: HttpClient, { id }: ClientSession): Promise<boolean> {
   const view = await client
     .request({ method: "GET", path: `/v1/sessions/${id}`, timeoutMs: releaseMsMax })
     .then(viewOf<SessionView>, () => undefined);
-  return view?.claims?.some(({ claimId }) => isScopedClaim(claimId)) ?? true;
+  if (view === undefined) return true;
+  const { claims = [], claimCount = 0 } = view;
+  return claimCount > claims.length || claims.some(({ claimId }) => isScopedClaim(claimId));
 }
