@@ -72,7 +72,7 @@ function remedyOf(body: ProblemBody, code: string): string | undefined {
       return "`holdfast semaphore show NAME` lists its holders and waiters. `holdfast semaphore set NAME --capacity 0` blocks new grants.";
     case "quota":
       if (!String(body.limit).startsWith("claims")) return undefined;
-      return "A lock's note also counts as a claim. List notes with `holdfast notes ls`, and remove one with `holdfast run NAME -- holdfast note ''`.";
+      return "A lock's note also counts as a claim. List notes with `holdfast notes ls`, and remove one with `holdfast notes remove --lock NAME`.";
     case "config-conflict":
       if (body.reason === "version")
         return "Upgrade every member to the new release. `holdfast_build_info` in /metrics shows a node's release, and `holdfast cluster status` shows which members are reachable.";

@@ -360,7 +360,7 @@ describe("API errors in the CLI", () => {
   test.each([
     [
       "claimsMax",
-      "Words.\nA lock's note also counts as a claim. List notes with `holdfast notes ls`, and remove one with `holdfast run NAME -- holdfast note ''`.",
+      "Words.\nA lock's note also counts as a claim. List notes with `holdfast notes ls`, and remove one with `holdfast notes remove --lock NAME`.",
     ],
     ["sessionsMax", "Words."],
   ])(

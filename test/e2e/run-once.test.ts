@@ -70,7 +70,7 @@ test("a skipped run prints the reason even without a terminal, unless its --once
     "holdfast: skipped: monday is already done (the note is now tuesday)\n",
     "holdfast: skipped: 1091 is already done\n",
     expect.stringMatching(
-      /skipped: run 1 is older than run 1091, which has already succeeded.*holdfast note ''/,
+      /skipped: run 1 is older than run 1091, which has already succeeded.*holdfast notes remove --lock/,
     ),
     expect.stringContaining("looks like an unexpanded command substitution"),
   ]);
@@ -132,10 +132,11 @@ test("a key or note that is not valid UTF-8 is rejected", async () => {
 test("at the claim limit, --once does not start the command until an operator removes notes", async () => {
   const small = await startShortCluster({ inProcess: true, size: 1 });
   const cli = (...args: readonly string[]) => holdfast(args, small.urls);
-  const { runInProcess: runOnSmall, request: requestOnSmall } = createTools(() => small);
+  const { runInProcess: runOnSmall } = createTools(() => small);
   const send = (invoice: number) => runOnSmall([`invoice/${invoice}`, "--once", "sent", "--", "true"]);
   try {
-    await requestOnSmall("PUT", "/v1/cluster/settings", { claims: 3, claimsPerSession: 3 });
+    for (const setting of ["claimsPerSession", "claims"])
+      expect(await cli("cluster", "settings", "set", setting, "3")).toMatchObject({ code: 0 });
     const ran = [await send(1), await send(2), await send(3), await send(1)];
     const [status, listed, unfiltered] = await Promise.all([
       cli("cluster", "status"),
@@ -165,7 +166,7 @@ test("--newer rejects a lock whose note is not a number, and explains how to cle
   const ran = await runInProcess([mixed, "--newer", "7", "--", "true"]);
 
   expect([ran.code, wasStarted(ran)]).toEqual([64, false]);
-  expect(eventOf(ran, "failed")?.["detail"]).toContain(`holdfast run '${mixed}' -- holdfast note ''`);
+  expect(eventOf(ran, "failed")?.["detail"]).toContain(`holdfast notes remove --lock '${mixed}'`);
 });
 
 test("--once does not record the key if the lock was lost", async () => {

@@ -56,7 +56,8 @@ export async function isDue(check: {
   if (found.kind === "due") return true;
   if (found.kind === "rejected") throw notStarted(apiFailure(found.response));
   const { kind, note } = found;
-  const reset = `holdfast run ${shellQuote(lock)} -- holdfast note ''`;
+  // Clearing the note inside a run would count as a success of a monitored job.
+  const reset = `holdfast notes remove --lock ${shellQuote(lock)}`;
   if (kind === "not-a-number") {
     const detail = `--newer requires a numeric note, but the note on ${printable(lock)} is ${shellQuote(formatNoteLine(note))}.\nIf the note is no longer needed, remove it: ${reset}`;
     throw new CliError({ exitCode: exitCodes.usage, code: "invalid", detail });
