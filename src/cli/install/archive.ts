@@ -14,7 +14,7 @@ import {
   rmSync,
   statSync,
 } from "node:fs";
-import { dirname, join, resolve } from "node:path";
+import { basename, dirname, join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { replaceFile, syncDirectory } from "../../server/storage/files.ts";
 import { version } from "../version.ts";
@@ -58,6 +58,18 @@ export function planProgram(): readonly Step[] {
   const target = join(programsPath, `holdfast-${version()}-${digestOf(files)}`);
   const copy = { text: `copy the program to ${target}`, run: () => copyFiles(files, target) };
   return [...(existsSync(target) ? [] : [copy]), ...planLink(join(target, "bin/holdfast"))];
+}
+
+/**
+ * True for a copy that `planProgram` made, even if it is partly written or partly deleted. Matching
+ * `installedProgramPattern` is no proof: the date in an operator's `holdfast-data-20300107` also looks like a digest.
+ */
+export function isProgramCopy(path: string): boolean {
+  return (
+    /^holdfast-\d+\.\d+\.\d+/.test(basename(path)) &&
+    lstatSync(path).isDirectory() &&
+    readdirSync(path).every((name) => shippedNames.includes(name.replace(/\.tmp$/, "")))
+  );
 }
 
 export function planUnit(file: string): readonly Step[] {

@@ -5,6 +5,7 @@
 import { existsSync, lstatSync, readdirSync, readlinkSync, rmdirSync, rmSync, statSync } from "node:fs";
 import { basename, join } from "node:path";
 import { listBackups } from "../backup/retention.ts";
+import { isProgramCopy } from "./archive.ts";
 import {
   backupDirectory,
   backupServiceFile,
@@ -104,7 +105,11 @@ function planPrograms(): readonly Step[] {
   const isLinked =
     lstatSync(commandPath, { throwIfNoEntry: false })?.isSymbolicLink() === true &&
     programs.some((path) => readlinkSync(commandPath).startsWith(`${path}/`));
-  return planDeletions([previousCommandPath, ...(isLinked ? [commandPath] : []), ...programs]);
+  return planDeletions([
+    previousCommandPath,
+    ...(isLinked ? [commandPath] : []),
+    ...programs.filter(isProgramCopy),
+  ]);
 }
 
 function planDeletions(paths: readonly string[]): readonly Step[] {

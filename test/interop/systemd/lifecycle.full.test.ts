@@ -192,7 +192,9 @@ describe.skipIf(!canBoot || !hasCommit(previous))("a cluster under systemd", () 
   });
 
   it("replaces a member on an empty disk that belongs to root", async () => {
+    await on(3, "cp -a /etc/holdfast /opt/holdfast-keys-20300107");
     await on(3, "holdfast uninstall --delete-data; chown root: /var/lib/holdfast/n3");
+    expect(await on(3, "ls /opt")).toBe("holdfast-keys-20300107\n");
     expect(await on(3, "ls /var/lib/holdfast/n3")).toBe("lost+found\n");
 
     await on(3, `${archiveName}/bin/holdfast install --join`);
