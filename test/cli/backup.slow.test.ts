@@ -71,6 +71,15 @@ describe("cluster backup", () => {
     expect((await readBackup(join(cluster.directory, "got"))).bytes).toBeGreaterThan(0);
   });
 
+  it("rejects a stdout that also receives stderr, unless both are discarded", async () => {
+    const file = await shell("holdfast cluster backup - > mixed 2>&1");
+    const pipe = await backUpInShell("2>&1 | cat");
+    const discarded = await backUpInShell("> /dev/null 2>&1");
+
+    expect([file.code, pipe.code, discarded.code]).toEqual([64, 64, 0]);
+    expect(pipe.stdout).toContain("redirect stderr");
+  });
+
   it("restores from a pipe after gzip, and rejects a truncated or compressed backup", async () => {
     const whole = await shell(`holdfast cluster backup - | gzip > b.gz
       gzip -dc b.gz | holdfast cluster restore - --data one

@@ -18,6 +18,11 @@ export function backupTargetOf(path: string, isForced = false): BackupTarget {
   const found = path === "-" ? undefined : inspect(path);
   if (path === "-" || (found !== undefined && isStdout(found))) {
     if (process.stdout.isTTY) throw usageError("a backup is binary: redirect stdout to a file or a pipe");
+    const stderr = fstatSync(2);
+    if (isStdout(stderr) && !stderr.isCharacterDevice())
+      throw usageError(
+        "stderr is merged into stdout, as by 2>&1 or nohup, so messages would corrupt the backup: redirect stderr elsewhere",
+      );
     return { kind: "stdout" };
   }
   if (found?.isFIFO() || found?.isCharacterDevice()) return { kind: "stream", path };
