@@ -60,7 +60,9 @@ function proxyFor(url: URL): string | undefined {
   const proxy = url.protocol === "https:" ? getProxyForUrl(url.href) : "";
   if (proxy === "") return undefined;
   // The library completes `proxy:3128` with https://, but curl and most other tools assume http://.
-  return Object.values(process.env).includes(proxy) ? proxy : proxy.replace(/^https:/, "http:");
+  const completed = Object.values(process.env).includes(proxy) ? proxy : proxy.replace(/^https:/, "http:");
+  // curl accepts a bare percent sign in a password, but the agent would fail to decode it.
+  return completed.replace(/%(?![0-9a-f]{2})/gi, "%25");
 }
 
 /**

@@ -70,6 +70,14 @@ describe("an outbound request", () => {
     expect(tunnels).toEqual([`Basic ${btoa("user:secret")}`]);
   });
 
+  it("accepts a proxy's password with both escapes and a bare percent sign", async () => {
+    const tunnels = await startProxy(tunnelTo(await startService()));
+    vi.stubEnv("https_proxy", process.env["https_proxy"]?.replace("secret", "100%sure%40"));
+
+    expect(await get(await blockedPort())).toEqual([1]);
+    expect(tunnels).toEqual([`Basic ${btoa("user:100%sure@")}`]);
+  });
+
   it("checks the certificate against the service's address, and keeps the proxy's password secret", async () => {
     await startProxy(tunnelTo(await startService()));
 
