@@ -67,6 +67,11 @@ afterAll(async () => {
 });
 
 describe.skipIf(find("helm") === undefined)("the Helm chart", () => {
+  it("does not override a configured node.memoryBytes", async () => {
+    expect(await render()).toContain("HOLDFAST_NODE_MEMORY_BYTES");
+    expect(await render("config.node.memoryBytes=536870912")).not.toContain("HOLDFAST_NODE_MEMORY_BYTES");
+  });
+
   it("passes helm lint", async () => {
     expect(await plane.shell(`helm lint --strict ${chart}`)).toContain("0 chart(s) failed");
   });

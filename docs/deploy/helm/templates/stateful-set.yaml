@@ -74,7 +74,9 @@ spec:
           resources: {{ toJson .Values.resources }}
           env:
             - { name: HOLDFAST_ID, valueFrom: { fieldRef: { fieldPath: metadata.name } } }
+            {{- if not ((.Values.config).node).memoryBytes }}
             - { name: HOLDFAST_NODE_MEMORY_BYTES, valueFrom: { resourceFieldRef: { resource: {{ .Values.memoryBudget | default "limits" }}.memory, divisor: "1" } } }
+            {{- end }}
             # For commands run with kubectl exec.
             - { name: HOLDFAST_ENDPOINTS, value: "{{ lower $scheme }}://$(HOLDFAST_ID).{{ include "holdfast.service" . }}:7400" }
             {{- if $hasTls }}
