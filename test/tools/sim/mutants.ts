@@ -208,7 +208,7 @@ export const mutants: readonly Mutant[] = [
         "const result = this.#raft.propose(entries, Math.max(this.#batchStamp ?? this.#stamp(), this.#raft.lastTime()));\n    this.#batchStamp = undefined;",
       ],
     ],
-    killedBy: ["L5-linearizability", "I10-expiry-too-early", "I10-belief", "truth-cause"],
+    killedBy: ["L5-linearizability", "I10-expiry-too-early", "I10-belief", "I8-lock-delay", "truth-cause"],
     plan: {
       faults: ["disk-stall", "client-cut", "client-pause"],
       loss: 0,
