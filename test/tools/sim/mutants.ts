@@ -508,7 +508,7 @@ export const mutants: readonly Mutant[] = [
       ["if (state.commitIndex < state.termStartIndex) return;\n", ""],
       ["read.index !== undefined && read.index >= state.termStartIndex,", "read.index !== undefined,"],
     ],
-    killedBy: ["R10-stale-read", "witness-order"],
+    killedBy: ["R10-stale-read", "witness-order", "acknowledged-means-durable"],
   },
   {
     name: "a leader without a quorum does not step down",
@@ -1322,7 +1322,7 @@ export const mutants: readonly Mutant[] = [
     name: "keys are updated without checking for concurrent changes",
     file: "src/core/locks/keys.ts",
     changes: [['if (!keys.every((key) => isApplicable(state, key))) return { kind: "keys-moved" };', ""]],
-    killedBy: ["no-crash", "I10-belief"],
+    killedBy: ["no-crash", "I10-belief", "witness-order"],
     plan: withRedis,
   },
   {
