@@ -83,7 +83,7 @@ export interface Server {
   readonly httpPort: number;
   readonly peerPort: number;
   /** Applies the settings that can change at runtime: the `security` keys and new certificates. */
-  reload(config: ClusterConfig): void;
+  reload(config: ClusterConfig): Promise<void>;
   /** Notifies the peers, finishes in-flight work and releases the data directory. Idempotent. */
   close(): Promise<void>;
 }
@@ -194,7 +194,7 @@ class RunningServer implements Server {
     this.#security = options.config.security;
     this.#certificates = certificates;
     if (certificates !== undefined)
-      this.#reloadTimer = setInterval(() => certificates.reload(), certificateReloadMs).unref();
+      this.#reloadTimer = setInterval(() => void certificates.reload(), certificateReloadMs).unref();
     this.#addresses = new AddressBook(options.config);
     this.#budgets = memoryBudgetsOf(options.config.node.memoryBytes);
     this.#loader = new StateLoader(directoryOptionsOf(options), options.log, this.#budgets.totalBytes);
@@ -242,14 +242,14 @@ class RunningServer implements Server {
     };
   }
 
-  reload(config: ClusterConfig): void {
+  async reload(config: ClusterConfig): Promise<void> {
     const { tls } = this.#security;
     this.#security = { ...config.security, tls };
     this.#addresses.reload(config);
-    this.#certificates?.reload(config.security);
     this.#issuers.reload(config.security.issuers);
+    const isLoaded = await this.#certificates?.reload(config.security);
     this.#options.log("info", "reloaded", {
-      text: "reloaded the certificates and the cluster file's security settings",
+      text: `reloaded ${isLoaded ? "the certificates and " : ""}the cluster file's security settings`,
     });
     if (config.security.tls !== tls) {
       const text = "security.tls changed in the cluster file: restart the node to apply it";

@@ -25,9 +25,9 @@ export class OpensslCa {
   }
 
   /** Creates a root, or an intermediate if `by` is given. */
-  authority(name: string, request: Request = {}): Issued {
+  authority(name: string, request: Request & { readonly constraints?: readonly string[] } = {}): Issued {
     const extensions = ["basicConstraints=critical,CA:TRUE", "keyUsage=critical,keyCertSign"];
-    return this.#issue(name, extensions, { days: 30, ...request });
+    return this.#issue(name, [...extensions, ...(request.constraints ?? [])], { days: 30, ...request });
   }
 
   /** `names` is in OpenSSL's syntax, such as `DNS:n1.locks.example,IP:127.0.0.1`. */

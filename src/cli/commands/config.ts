@@ -6,6 +6,7 @@ import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { formatAddress } from "../../base/host-port.ts";
 import { CertificateError, readNodeFolder } from "../../server/certs/folder.ts";
+import { handshakeErrorOf } from "../../server/certs/handshake.ts";
 import { nameMismatchOf } from "../../server/certs/names.ts";
 import { loadClusterFile } from "../../server/config/cluster-file.ts";
 import { clusterFileSchema, formatClusterFileSchema } from "../../server/config/json-schema.ts";
@@ -25,7 +26,7 @@ export async function configCheck({ operands, options, output }: Invocation<Conf
   const [file = ""] = operands;
   try {
     const { config, warnings: warned } = load(file, options);
-    const warnings = [...warned, ...certificateWarnings(config), ...issuerWarnings(config)];
+    const warnings = [...warned, ...(await certificateWarnings(config)), ...issuerWarnings(config)];
     const { clusterName } = config;
     const members = config.members.map(({ id }) => id);
     const text = `${file} is valid: cluster ${clusterName}, members ${members.join(", ")}`;
@@ -48,7 +49,11 @@ export async function configCheck({ operands, options, output }: Invocation<Conf
  * Checks only the certificate directories that exist. A node's host has only that node's directory, whereas
  * an operator's host has all of them.
  */
-function certificateWarnings({ clusterName, members, security }: ClusterConfig): readonly string[] {
+async function certificateWarnings({
+  clusterName,
+  members,
+  security,
+}: ClusterConfig): Promise<readonly string[]> {
   const { tls, memberIdentity, hosts } = security;
   if (tls === undefined) return [];
   const present = members.filter(({ id }) => existsSync(join(tls, id)));
@@ -56,15 +61,18 @@ function certificateWarnings({ clusterName, members, security }: ClusterConfig):
     return [
       `${tls} contains no member certificates: create them with \`holdfast cert --config FILE${memberIdentity === undefined ? "" : " --external"}\``,
     ];
-  return present.flatMap(({ id, http }) => {
+  const warnings = present.map(async ({ id, http }) => {
     try {
       const certificates = readNodeFolder(join(tls, id), { clusterName, id, memberIdentity }, new Date());
+      const rejection = await handshakeErrorOf(join(tls, id), certificates);
+      if (rejection !== undefined) return rejection.message;
       return nameMismatchOf(join(tls, id), certificates, { host: http.host, hosts })?.text ?? [];
     } catch (error) {
       if (error instanceof CertificateError) return [error.message];
       throw error;
     }
   });
+  return (await Promise.all(warnings)).flat();
 }
 
 function issuerWarnings({ security }: ClusterConfig): readonly string[] {

@@ -122,7 +122,7 @@ export async function server({ options, output }: Invocation<NodeCommandOptions>
   });
   const reload = async (): Promise<void> => {
     try {
-      (await starting).reload(loadNodeConfig(options, warnings));
+      await (await starting).reload(loadNodeConfig(options, warnings));
     } catch (error) {
       const why = asFailure(error).detail.replaceAll("\n", "; ");
       log("warn", "reload-failed", { text: `configuration not reloaded: ${why}` });

@@ -31,8 +31,12 @@ export function buildChain(
     }
     return chains.at(-1) ?? [leaf];
   };
-  const valid = search(all.filter((one) => new Date(one.validFrom) <= now && now < new Date(one.validTo)));
+  const valid = search(all.filter((one) => isValidAt(one, now)));
   return roots.includes(valid.at(-1) ?? leaf) ? valid : search(all);
+}
+
+export function isValidAt({ validFrom, validTo }: X509Certificate, now: Date): boolean {
+  return new Date(validFrom) <= now && now < new Date(validTo);
 }
 
 export function isIssuedBy(certificate: X509Certificate, issuer: X509Certificate): boolean {

@@ -13,7 +13,7 @@ import { statSync } from "node:fs";
 import { isIP } from "node:net";
 import { basename, join } from "node:path";
 import { createSecureContext } from "node:tls";
-import { buildChain, externalIssuerOf, isIssuedBy } from "./chain.ts";
+import { buildChain, externalIssuerOf, isIssuedBy, isValidAt } from "./chain.ts";
 import { memberUses } from "./issue.ts";
 import { expectedName, type MemberNaming, memberIn } from "./member-name.ts";
 import { CertificateError, readCertificates, readPrivateKey, readTextFile } from "./pem.ts";
@@ -81,7 +81,8 @@ function readFiles(folder: string, self: FolderOwner, now: Date): NodeCertificat
   checkMember(memberFile, leaf, self);
   const hasOwnHttp = exists(join(folder, "http.crt")) || exists(join(folder, "http.key"));
   return {
-    ca: trusted.join(""),
+    // OpenSSL prefers a trusted intermediate, even an expired one, to the renewed one that a peer presents.
+    ca: trusted.filter((one) => roots.includes(one) || isValidAt(one, now)).join(""),
     authority: earliestOf(lifetimes),
     memberIdentity: self.memberIdentity,
     member,

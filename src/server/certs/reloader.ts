@@ -17,6 +17,7 @@ import {
   type NodeCertificates,
   readNodeFolder,
 } from "./folder.ts";
+import { handshakeErrorOf } from "./handshake.ts";
 import { type NameMismatch, nameMismatchOf } from "./names.ts";
 
 /** The TLS settings of one port. */
@@ -51,6 +52,8 @@ export class CertificateReloader {
   #lastError = "";
   #hosts: readonly string[];
   #mismatch: NameMismatch | undefined;
+  /** Serializes reloads, so that older files never replace newer ones. */
+  #reloading: Promise<unknown> = Promise.resolve();
   #self: FolderOwner;
   #warnedAtMs = Number.NEGATIVE_INFINITY;
 
@@ -89,26 +92,32 @@ export class CertificateReloader {
 
   /**
    * Rereads the files and switches to them if they have changed and are valid. A new `memberIdentity` takes
-   * effect only together with files that are valid under it.
+   * effect only together with files that are valid under it. Resolves to false if it rejects the files.
    */
   reload(
     {
       memberIdentity,
       hosts = this.#hosts,
     }: Pick<FolderOwner, "memberIdentity"> & Pick<ReloaderOptions, "hosts"> = this.#self,
-  ): void {
+  ): Promise<boolean> {
     this.#self = { ...this.#self, memberIdentity };
     this.#hosts = hosts;
-    this.#load();
-    this.#checkHost();
-    this.#maybeWarnExpiry();
+    const reloaded = this.#reloading.then(async () => {
+      await this.#load();
+      this.#checkHost();
+      this.#maybeWarnExpiry();
+      return this.#lastError === "";
+    });
+    this.#reloading = Promise.allSettled([reloaded]);
+    return reloaded;
   }
 
-  #load(): void {
+  async #load(): Promise<void> {
     let loaded: NodeCertificates;
     try {
       loaded = this.#read();
       this.#checkNames(loaded);
+      await this.#checkHandshake(loaded);
     } catch (error) {
       if (!(error instanceof CertificateError)) throw error;
       if (error.message !== this.#lastError)
@@ -147,6 +156,18 @@ export class CertificateReloader {
       `is valid for ${names}, but clients connect to ${used}`,
       `Get a certificate that also covers ${used}, or change ${setting} in the cluster file and restart the node`,
     );
+  }
+
+  /**
+   * Throws CertificateError if peers would reject the new certificate, but accept the current one. A single node
+   * can run on a chain that peers would reject, and must still be able to renew it.
+   */
+  async #checkHandshake(loaded: NodeCertificates): Promise<void> {
+    const { folder } = this.#options;
+    const current = this.#current;
+    if (loaded.ca === current.ca && loaded.member.certificate === current.member.certificate) return;
+    const error = await handshakeErrorOf(folder, loaded);
+    if (error !== undefined && (await handshakeErrorOf(folder, current)) === undefined) throw error;
   }
 
   /** A certificate for other names does not stop the node, which can still vote and replicate. */

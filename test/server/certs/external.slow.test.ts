@@ -1,6 +1,6 @@
 /** Tests loading certificates that OpenSSL issued, in the forms in which tools and editors save them. */
 import { createPrivateKey, X509Certificate } from "node:crypto";
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, describe, expect, it, vi } from "vitest";
@@ -93,6 +93,13 @@ describe("certificates from an external CA", () => {
     expect(() => read({}, 11 * 24)).toThrow(/node\.crt has the CA "O=Example, CN=Issuing", which expired/);
   });
 
+  it("stop trusting an intermediate in ca.crt when it expires", () => {
+    const old = openssl.authority("Issuing", { by: upper, days: 1 });
+    const files = { "ca.crt": old.certificate + root.certificate };
+
+    expect([read(files).ca, read(files, 48).ca]).toEqual([files["ca.crt"], root.certificate]);
+  });
+
   const encryption = { type: "pkcs8", format: "pem", cipher: "aes-128-cbc", passphrase: "secret" } as const;
   const byLeaf = openssl.leaf(names, { by: leaf });
 
@@ -151,20 +158,56 @@ describe("certificates from an external CA", () => {
     expect(steps).toMatchObject([{ text: expect.stringContaining("move the certificates") }]);
   });
 
-  it("cause an expiry warning only in the last sixth of their lifetime", () => {
+  it("cause an expiry warning only in the last sixth of their lifetime", async () => {
     const logged: unknown[] = [];
     const log = (_level: string, _event: string, fields: unknown): void => void logged.push(fields);
     const reloader = new CertificateReloader({ folder: folderWith({}), self, host: "n1.locks.example", log });
-    const countAt = (hoursLeft: number): number => {
+    const countAt = async (hoursLeft: number): Promise<number> => {
       const nowMs = reloader.current.member.expiresAt.getTime() - hoursLeft * hourMs;
       const clock = vi.spyOn(Date, "now").mockReturnValue(nowMs);
-      reloader.reload();
+      await reloader.reload();
       clock.mockRestore();
       return logged.length;
     };
 
-    expect([13, 11, 10].map(countAt)).toEqual([0, 1, 1]);
+    expect([await countAt(13), await countAt(11), await countAt(10)]).toEqual([0, 1, 1]);
     expect(logged).toMatchObject([{ text: expect.stringMatching(/660 minutes: .*"O=Example, CN=Issuing"/) }]);
+  });
+});
+
+describe("a renewal under a constrained intermediate", () => {
+  function issuedUnder(constraint: string): Files {
+    const by = openssl.authority("Constrained", { by: root, constraints: [constraint] });
+    const { certificate, key } = openssl.leaf(names, { by });
+    return { "node.crt": certificate + by.certificate, "node.key": key };
+  }
+
+  async function renew(from: Files, to: Files): Promise<{ events: unknown[]; key: string }> {
+    const [folder, log] = [folderWith(from), vi.fn()];
+    const reloader = new CertificateReloader({ folder, self, host: "n1.locks.example", log });
+    cpSync(folderWith(to), folder, { recursive: true });
+    await Promise.all([reloader.reload(), reloader.reload()]);
+    return { events: log.mock.calls.map(([, event]) => event), key: reloader.current.member.key };
+  }
+
+  it.each([
+    "extendedKeyUsage=serverAuth",
+    "extendedKeyUsage=clientAuth",
+    "nameConstraints=critical,permitted;DNS:other.example",
+  ])("is not loaded if peers would reject it: %s", async (constraint) => {
+    expect(await renew({}, issuedUnder(constraint))).toEqual({ events: ["tls-kept"], key: leaf.key });
+  });
+
+  it("is loaded if it meets the constraints", async () => {
+    const files = issuedUnder("nameConstraints=critical,permitted;DNS:locks.example");
+
+    expect(await renew({}, files)).toEqual({ events: ["tls-renewed"], key: files["node.key"] });
+  });
+
+  it("is loaded if peers would reject the current certificate too", async () => {
+    const constraint = "extendedKeyUsage=serverAuth";
+
+    expect((await renew(issuedUnder(constraint), issuedUnder(constraint))).events).toEqual(["tls-renewed"]);
   });
 });
 

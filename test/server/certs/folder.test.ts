@@ -268,7 +268,7 @@ describe("certificate reloading", () => {
 
   beforeEach(() => void logged.splice(0));
 
-  it("loads valid files, but logs invalid files once and keeps the old certificates", () => {
+  it("loads valid files, but logs invalid files once and keeps the old certificates", async () => {
     renewCertificates(folder, members, { now });
     const reloader = startReloader();
     const first = reloader.current;
@@ -276,12 +276,12 @@ describe("certificate reloading", () => {
     reloader.follow(({ member }) => void used.push(member.certificate));
 
     writeFileSync(file("n1/node.key"), "half a k");
-    reloader.reload();
-    reloader.reload();
+    await reloader.reload();
+    await reloader.reload();
     expect(reloader.current).toBe(first);
     renewCertificates(folder, members, { now, isForced: true });
-    reloader.reload();
-    reloader.reload();
+    await reloader.reload();
+    await reloader.reload();
 
     expect(events()).toEqual(["tls-kept", "tls-renewed"]);
     expect(used).toEqual([first.member.certificate, readFileSync(file("n1/node.crt"), "utf8")]);
@@ -295,11 +295,11 @@ describe("certificate reloading", () => {
     expect(events()).toEqual(["tls-ends"]);
   });
 
-  it("logs the earliest certificate expiry", () => {
+  it("logs the earliest certificate expiry", async () => {
     renewCertificates(folder, members, { now });
     const reloader = startReloader();
     writeHttp(["127.0.0.1"], 0.1);
-    reloader.reload();
+    await reloader.reload();
 
     expect(logged).toMatchObject([
       { event: "tls-renewed", file: "http.crt", expiresAt: reloader.current.http.expiresAt.toISOString() },
@@ -310,15 +310,15 @@ describe("certificate reloading", () => {
     ]);
   });
 
-  it("rejects a client-facing certificate that does not cover the node's host", () => {
+  it("rejects a client-facing certificate that does not cover the node's host", async () => {
     renewCertificates(folder, [{ ...self, hosts: ["n1.locks.example"] }], { now });
     const reloader = startReloader("n1.locks.example");
     const first = reloader.current;
     writeHttp(["locks.example", "10.0.0.1"]);
-    reloader.reload();
+    await reloader.reload();
     expect(reloader.current).toBe(first);
     writeHttp(["*.locks.example"]);
-    reloader.reload();
+    await reloader.reload();
 
     expect(reloader.current.http).not.toBe(reloader.current.member);
     expect(logged).toMatchObject([
@@ -332,27 +332,27 @@ describe("certificate reloading", () => {
     ]);
   });
 
-  it("reports a node.crt that does not cover the node's host, until one that does is installed", () => {
+  it("reports a node.crt that does not cover the node's host, until one that does is installed", async () => {
     renewCertificates(folder, members, { now });
     const reloader = startReloader("n1.locks.example");
     expect(reloader.problems()).toEqual(["certificate-name"]);
     expect(logged[0]?.["text"]).toMatch(/node\.crt is valid for .*This node is not ready until/);
 
     renewCertificates(folder, [{ ...self, hosts: ["n1.locks.example"] }], { now });
-    reloader.reload();
+    await reloader.reload();
 
     expect(reloader.problems()).toEqual([]);
   });
 
-  it("only warns about a certificate that covers a name in security.hosts instead", () => {
+  it("only warns about a certificate that covers a name in security.hosts instead", async () => {
     renewCertificates(folder, members, { now });
     writeHttp(["locks.example"]);
     const reloader = startReloader("n1.internal");
 
-    reloader.reload({ hosts: ["other.example"] });
+    await reloader.reload({ hosts: ["other.example"] });
     expect(reloader.problems()).toEqual(["certificate-name"]);
-    reloader.reload({ hosts: ["other.example", "locks.example"] });
-    reloader.reload();
+    await reloader.reload({ hosts: ["other.example", "locks.example"] });
+    await reloader.reload();
 
     expect(reloader.problems()).toEqual([]);
     expect(logged.filter(({ event }) => event === "tls-names")).toMatchObject([
@@ -373,12 +373,12 @@ describe("certificate reloading", () => {
     expect(problems).toEqual(["certificate-expired"]);
   });
 
-  it("loads certificates despite a host mismatch that existed at startup, and warns on each load", () => {
+  it("loads certificates despite a host mismatch that existed at startup, and warns on each load", async () => {
     renewCertificates(folder, members, { now });
     writeHttp(["locks.example"]);
     const reloader = startReloader("10.0.0.1");
     writeHttp(["locks.example"]);
-    reloader.reload();
+    await reloader.reload();
 
     expect(events()).toEqual(["tls-names", "tls-renewed", "tls-names"]);
     expect(logged[0]?.["text"]).toMatch(
@@ -387,7 +387,7 @@ describe("certificate reloading", () => {
   });
 });
 
-it("a node that is reachable only through `security.hosts` keeps its certificate if the new one covers no name", () => {
+it("a node that is reachable only through `security.hosts` keeps its certificate if the new one covers no name", async () => {
   renewCertificates(folder, members, { now });
   writeHttp(["a.example"]);
   const log = vi.fn();
@@ -401,12 +401,12 @@ it("a node that is reachable only through `security.hosts` keeps its certificate
   const before = reloader.current;
 
   writeHttp(["b.example"]);
-  reloader.reload();
+  await reloader.reload();
 
   expect(reloader.problems()).toEqual([]);
   expect(reloader.current).toBe(before);
   expect(log).toHaveBeenCalledWith("warn", "tls-kept", { text: expect.stringContaining("a.example") });
-  reloader.reload({ hosts: ["a.example", "b.example"] });
+  await reloader.reload({ hosts: ["a.example", "b.example"] });
   expect(reloader.current).not.toBe(before);
 });
 
