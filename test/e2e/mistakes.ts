@@ -453,6 +453,14 @@ const alone: readonly Mistake[] = [
     remedy: "or increase --timeout",
   },
   {
+    mistake: "a snapshot at an endpoint that never responds",
+    args: ["cluster", "snapshot", "--endpoint", "http://$silent", "--timeout", "1s"],
+    code: 69,
+    wrong: "did not respond in time",
+    where: "tried: http://$silent",
+    remedy: "or increase --timeout",
+  },
+  {
     mistake: "an endpoint that speaks another protocol",
     args: ["ls", "--endpoint", "http://$ssh", "--timeout", "1s"],
     code: 69,

@@ -23,6 +23,9 @@ import { properties, table } from "../output.ts";
 import { formatStartHint, loadNodeConfig, type NodeCommandOptions } from "./server.ts";
 
 export async function snapshot({ options, output }: Online): Promise<void> {
+  // `--timeout` limits the wait for the cluster, but not the snapshot, which can take much longer.
+  if (options.hasExplicitTimeout === true)
+    await connect(options).request({ method: "GET", path: "/v1/cluster" });
   const client = connect({ ...options, timeout: snapshotTimeoutMs });
   const request = {
     method: "POST",
