@@ -125,6 +125,10 @@ export const startJobBody = object(
       minimum: overdueAfterMsMin,
       maximum: overdueAfterMsMax,
     }),
+    step: {
+      type: "boolean",
+      description: "The attempt ends with `:report`. If the hold ends first, it has not succeeded.",
+    },
   },
   ["overdueAfterMs"],
 );

@@ -116,6 +116,15 @@ describe("the outcome of a run", () => {
     expect((await jobOf(lock))?.runs).toMatchObject([{ outcome: "terminated" }]);
   });
 
+  it("is not that of an unmonitored run that encloses a killed one", async () => {
+    const lock = name();
+    const killed = commandLine(["run", lock, ...monitored, "-c", "kill -KILL $PPID"]);
+
+    const { code } = await run([lock, "-c", `${killed}; true`]).ended;
+
+    expect([code, (await jobOf(lock))?.runs]).toMatchObject([0, [{ outcome: "terminated" }]]);
+  });
+
   it.each([
     ["is monitored too", [], monitored],
     ["belongs to a named holder", ["--as", "nesting"], []],

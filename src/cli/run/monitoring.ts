@@ -28,7 +28,7 @@ const startMsMax = 5_000;
 export async function startAttempt(
   { plan, client, report }: MonitoringParts,
   session: ClientSession,
-  { hold: { claimId } }: HeldClaim,
+  { hold: { claimId }, ownership }: HeldClaim,
   signal: AbortSignal,
 ): Promise<void> {
   if (plan.overdueAfterMs === undefined || inherited("HOLDFAST_MONITORED").includes(claimId)) return;
@@ -36,7 +36,7 @@ export async function startAttempt(
   const why = await startJob(
     client.request,
     { sessionId: session.id, claimId },
-    plan.overdueAfterMs,
+    { overdueAfterMs: plan.overdueAfterMs, step: outlivesCommand(ownership) },
     limits,
   ).then(
     (response) => {

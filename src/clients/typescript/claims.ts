@@ -92,7 +92,7 @@ export function createClaims(options: {
     },
     end: ({ sessionId, claimId }, report) =>
       sendWith({ method: "DELETE", path: `/v1/claims/${claimId}`, body: { sessionId } }, report),
-    startJob: (hold, overdueAfterMs) => startJob(sendOnce, hold, overdueAfterMs, { timeoutMs }),
+    startJob: (hold, overdueAfterMs) => startJob(sendOnce, hold, { overdueAfterMs }, { timeoutMs }),
     async report(hold, report) {
       if (requests.clusterId === undefined) return;
       // With its own signal, because the client may have been closed.

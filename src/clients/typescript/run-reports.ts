@@ -23,11 +23,11 @@ interface Limits {
 export function startJob(
   send: SendRequest,
   { sessionId, claimId }: ReportedHold,
-  overdueAfterMs: number,
+  attempt: { readonly overdueAfterMs: number; readonly step?: boolean },
   limits: Limits,
 ): Promise<ApiResponse> {
   const path = `/v1/claims/${claimId}:start-job`;
-  return send({ method: "POST", path, sessionId, body: { overdueAfterMs }, ...limits });
+  return send({ method: "POST", path, sessionId, body: attempt, ...limits });
 }
 
 /** Reports on a hold that continues. */

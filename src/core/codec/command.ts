@@ -161,7 +161,7 @@ const commands = new Kinds<UnstampedCommand>(
       bytesMax: maybe(count),
     },
     "remove-notes": { notes: list(record({ name, wallMs: count })) },
-    "start-job": { ...claimFields, overdueAfterMs: atLeastOne, jobsMax: count },
+    "start-job": { ...claimFields, overdueAfterMs: atLeastOne, jobsMax: count, isStep: added(flag) },
     "report-job": { ...claimFields, report: jobReport },
     "remove-job": { name },
   },

@@ -264,6 +264,7 @@ export interface StartJobCommand {
   readonly overdueAfterMs: number;
   /** The leader's limit on the number of monitored jobs. */
   readonly jobsMax: number;
+  readonly isStep?: boolean | undefined;
 }
 
 /** Reports the end of work whose hold continues, such as a named holder's step. */

@@ -41,11 +41,23 @@ export function recordHoldEnd(
   if (state.jobs.size + state.reports.size === 0) return given;
   const job = jobOf(state, claim);
   const isRunning = job?.running?.claimId === claim.id;
-  const report = given ?? (isRunning ? reportAfter[reason] : undefined);
+  const report = isRunning ? lastReportOf(job, reason, given) : given;
   if (isRunning && report === undefined) state.jobs.set(job.name, { ...job, running: undefined });
   const combined = report === undefined ? state.reports.get(claim.id) : countAndCombine(state, claim, report);
   state.reports.delete(claim.id);
   return combined;
+}
+
+/** A step that has not reported was killed or is still running, so the releaser's success is not its own. */
+function lastReportOf(
+  { running }: Job,
+  reason: ClaimEndReason,
+  given: JobReport | undefined,
+): JobReport | undefined {
+  const report = given ?? reportAfter[reason];
+  return running?.isStep === true && !isUnsuccessful(report?.outcome)
+    ? { outcome: "terminated", cause: "shutdown" }
+    : report;
 }
 
 function jobOf({ jobs }: LockState, claim: Claim): Job | undefined {

@@ -23,7 +23,7 @@ export function startJob(state: LockState, command: StartJobCommand): Outcome {
   const job = {
     ...(known ?? { name, realm, createdWallMs: wallMs, lastSuccessWallMs: undefined, failures: 0, runs: [] }),
     overdueAfterMs: command.overdueAfterMs,
-    running: known?.running ?? { claimId: claim.id, wallMs },
+    running: known?.running ?? { claimId: claim.id, wallMs, isStep: command.isStep },
   };
   state.jobs.set(name, job);
   return { kind: "job", job };

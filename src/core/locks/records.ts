@@ -438,7 +438,7 @@ export interface Job {
   /** The number of unsuccessful runs since the last success. */
   readonly failures: number;
   /** The attempt in progress. */
-  readonly running: { readonly claimId: string; readonly wallMs: number } | undefined;
+  readonly running: JobAttempt | undefined;
   /** The most recent runs, oldest first. */
   readonly runs: readonly JobRun[];
 }
@@ -745,4 +745,11 @@ export function createClaim(
     end: fields.end,
     revocation: fields.revocation,
   };
+}
+
+export interface JobAttempt {
+  readonly claimId: string;
+  readonly wallMs: number;
+  /** True if the hold outlives the attempt, so that the hold's release does not report on it. */
+  readonly isStep?: boolean | undefined;
 }

@@ -304,3 +304,23 @@ it("a restored state has the jobs, reports, standbys and acknowledged claims, an
   }
   expect([...seen].sort()).toEqual(["acknowledged", "jobs", "reports", "standbys"]);
 });
+
+it("a restored state knows that a job's attempt is a step", () => {
+  const bench = new Bench();
+  bench.raiseVersion();
+  bench.open("s");
+  bench.acquire("s", "c");
+  bench.do({
+    kind: "start-job",
+    sessionId: "s",
+    claimId: "c",
+    overdueAfterMs: 1_000,
+    jobsMax: 1,
+    isStep: true,
+  });
+
+  const restored = restore(imageOf(bench.state), jobsVersion);
+
+  expect(restored.jobs.get("a")?.running?.isStep).toBe(true);
+  expect(stateHash(restored)).toBe(stateHash(bench.state));
+});

@@ -96,6 +96,21 @@ describe("a monitored job", () => {
     expect([jobs.outcomes, jobs.stateAfter(0)]).toEqual([[outcome], "failing"]);
   });
 
+  it.each([
+    [{ outcome: "succeeded" }, "terminated shutdown"],
+    [{ outcome: "skipped" }, "terminated shutdown"],
+    [undefined, "terminated shutdown"],
+    [{ outcome: "failed" }, "failed"],
+  ] as const)("is failing if the hold of an unreported step is released with %j", (report, outcome) => {
+    const jobs = new Jobs();
+    const claimId = jobs.hold();
+    jobs.do({ kind: "start-job", sessionId: "s", claimId, overdueAfterMs, jobsMax: 1, isStep: true });
+
+    jobs.end(claimId, report);
+
+    expect([jobs.outcomes, jobs.stateAfter(0)]).toEqual([[outcome], "failing"]);
+  });
+
   it("counts a retried start, report and release once", () => {
     const jobs = new Jobs();
     const claimId = jobs.hold();

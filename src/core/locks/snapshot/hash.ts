@@ -120,6 +120,7 @@ function hashJob(hasher: Hasher, job: Job): void {
   hasher.uint(job.lastSuccessWallMs ?? -1).uint(job.running?.wallMs ?? -1);
   hashOptional(hasher, job.realm);
   hashOptional(hasher, job.running?.claimId);
+  if (job.running?.isStep === true) hasher.text("step");
   for (const run of job.runs) hashReport(hasher.uint(run.startedWallMs).uint(run.endedWallMs), run);
 }
 

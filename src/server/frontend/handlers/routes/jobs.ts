@@ -28,9 +28,9 @@ const pageMax = 250;
 export function startJob(exchange: Exchange): void {
   const ids = checkedIds(exchange);
   if (ids === undefined) return;
-  const { overdueAfterMs } = exchange.request.body as StartJobBody;
+  const { overdueAfterMs, step: isStep } = exchange.request.body as StartJobBody;
   const { jobsMax = jobsMaxDefault } = exchange.context.options;
-  exchange.write({ kind: "start-job", ...ids, overdueAfterMs, jobsMax }, ({ outcome, view }) => {
+  exchange.write({ kind: "start-job", ...ids, overdueAfterMs, jobsMax, isStep }, ({ outcome, view }) => {
     if (outcome.kind === "job") exchange.respond(200, jobView(outcome.job, Date.now()));
     else exchange.problem(problemForOutcome(outcome, view));
   });
