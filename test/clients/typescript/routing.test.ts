@@ -143,7 +143,7 @@ describe("a response that is not from a node", () => {
     await after(10, requests.learnMembers());
     services[gateway] = proxyPage(403);
 
-    expect(await after(10_000, requests.request(listLocks))).toMatchObject({ failure: { status: 403 } });
+    expect(await after(11_000, requests.request(listLocks))).toMatchObject({ failure: { status: 403 } });
   });
 
   it.each([200, 401, 404, 410, 503])("leaves the outcome unknown until the timeout (%i)", async (status) => {
