@@ -145,7 +145,7 @@ export class ClaimAttempt {
     if (response.kind !== "held" || maxHoldMs === undefined || clock.now() - this.#sentAtMs < freshMs)
       return response;
     this.#sentAtMs = clock.now();
-    const fresh = await session.whileAlive(session.claims.get(this.#claimId));
+    const fresh = await session.whileAlive(() => session.claims.get(this.#claimId));
     return fresh && parseClaim(fresh);
   }
 

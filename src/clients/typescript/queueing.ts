@@ -42,7 +42,7 @@ export const persistentQueueing: Queueing = {
     let isQueued = false;
     for (;;) {
       try {
-        return await session.whileAlive(session.claims.acquire(fields, queued));
+        return await session.whileAlive(() => session.claims.acquire(fields, queued));
       } catch (error) {
         isQueued ||= wasQueued(error);
         if (!isQueued || !(error instanceof HoldfastError) || session.clock.now() >= untilMs) throw error;
@@ -56,7 +56,7 @@ export const persistentQueueing: Queueing = {
       const leftMs = Math.max(0, Math.ceil(untilMs - session.clock.now()));
       const pollMs = Math.min(pollMsMax, leftMs + decisionMs);
       try {
-        const response = await session.whileAlive(session.claims.get(claimId, pollMs));
+        const response = await session.whileAlive(() => session.claims.get(claimId, pollMs));
         if (response?.status === 404) return { status: 200, body: { state: "ended", reason: "forgotten" } };
         if (response?.status !== 202) return response;
       } catch (error) {

@@ -418,13 +418,13 @@ export class ClientSession {
     return this.#acks.length === 0 ? undefined : { acks: this.#acks.splice(-acksMax) };
   }
 
-  /** Resolves with the result of `work`, or with undefined if the session ends first. */
-  whileAlive<T>(work: Promise<T>): Promise<T | undefined> {
+  /** Resolves with the result of `work`, or with undefined if the session ends first. If it has, `work` is not run. */
+  whileAlive<T>(work: () => Promise<T>): Promise<T | undefined> {
     return new Promise((resolve, reject) => {
       const notify = (): void => resolve(undefined);
       if (this.#ending.signal.aborted) return notify();
       this.#waiting.add(notify);
-      work.then(
+      work().then(
         (result) => {
           this.#waiting.delete(notify);
           resolve(result);
