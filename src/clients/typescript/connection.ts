@@ -381,8 +381,8 @@ class Connection {
 
   #settle({ n, status, location, body }: ResponseFrame): void {
     if (status !== queuedStatus) {
-      const response = new FrameResponse({ status, location, body }, this.#clusterId);
-      recordTokenResult(this.#trust.token, this.#token, response);
+      const received = new FrameResponse({ status, location, body }, this.#clusterId);
+      const response = recordTokenResult(this.#trust.token, this.#token, received);
       return this.#take(n)?.resolve(response);
     }
     const pending = this.#pending.get(n);
@@ -406,10 +406,10 @@ class Connection {
   async #handleUpgradeResponse(response: IncomingMessage): Promise<void> {
     // Get the socket first, because a finished response no longer references it.
     const { socket } = response;
-    const httpResponse = await readResponse(response).catch(() => undefined);
+    const received = await readResponse(response).catch(() => undefined);
     socket.destroy();
     const waiting = this.#end();
-    if (httpResponse !== undefined) recordTokenResult(this.#trust.token, this.#token, httpResponse);
+    const httpResponse = received && recordTokenResult(this.#trust.token, this.#token, received);
     const result = httpResponse && classify(this.#origin, httpResponse);
     // A node's redirect or failure applies to every pending request, with one exception: a node at its
     // connection limit still serves keepalives and releases over HTTP.

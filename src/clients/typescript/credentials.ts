@@ -92,14 +92,17 @@ export function tokenFor(given: string | TokenSource | undefined): string | unde
   return newest && (fallbackOf(given)?.choose(newest) ?? newest);
 }
 
-/** Records the response to a request that carried `sent`, which `tokenFor(given)` had returned. */
+/**
+ * Records the response to a request that carried `sent`, which `tokenFor(given)` had returned. Returns the
+ * response for the caller.
+ */
 export function recordTokenResult(
   given: string | TokenSource | undefined,
   sent: string | undefined,
   response: ClientHttpResponse,
-): void {
-  if (sent !== undefined && response.headers["holdfast-node"] !== undefined)
-    fallbackOf(given)?.record(sent, response);
+): ClientHttpResponse {
+  if (sent === undefined || response.headers["holdfast-node"] === undefined) return response;
+  return fallbackOf(given)?.record(sent, response) ?? response;
 }
 
 const environmentFallback = new TokenFallback();

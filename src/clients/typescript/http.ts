@@ -112,8 +112,7 @@ export async function exchange(
   }
   const token = isAnonymous === true ? undefined : tokenFor(given);
   const response = await readResponse(await open(url, { ...options, signal, token: token ?? given }));
-  recordTokenResult(given, token, response);
-  return response;
+  return recordTokenResult(given, token, response);
 }
 
 export async function readResponse(message: IncomingMessage): Promise<ClientHttpResponse> {

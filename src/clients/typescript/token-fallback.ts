@@ -8,11 +8,22 @@ import { parseObject, parseProblem } from "./responses.ts";
 
 /** How long the fallback is used before the new JWT is tried again. */
 const retryMs = 30_000;
+/** The same once the fallback has been rejected. Each switch of tokens costs a TLS handshake. */
+const rejectedRetryMs = 1_000;
+
+interface UnverifiedToken {
+  readonly token: string;
+  readonly response: ClientHttpResponse;
+  readonly atMs: number;
+  retryMs: number;
+}
 
 export class TokenFallback {
   /** The last two accepted tokens, newest first. One node may accept a JWT that another cannot verify. */
   #accepted: readonly string[] = [];
-  #unverified: { readonly token: string; readonly untilMs: number } | undefined;
+  #unverified: UnverifiedToken | undefined;
+  /** The token that last stood in for a newer one. */
+  #substitute: string | undefined;
 
   get lastAccepted(): string | undefined {
     return this.#accepted[0];
@@ -21,8 +32,10 @@ export class TokenFallback {
   /** Returns the token to send in place of `newest`. */
   choose(newest: string): string {
     const unverified = this.#unverified;
-    if (unverified?.token !== newest || monotonicMs() >= unverified.untilMs) return newest;
-    return this.#accepted.find((token) => token !== newest) ?? newest;
+    if (newest === this.#substitute) this.#substitute = undefined;
+    if (unverified?.token !== newest || monotonicMs() >= unverified.atMs + unverified.retryMs) return newest;
+    this.#substitute = this.#accepted.find((token) => token !== newest);
+    return this.#substitute ?? newest;
   }
 
   accept(token: string): void {
@@ -30,10 +43,21 @@ export class TokenFallback {
     if (token !== last) this.#accepted = last === undefined ? [token] : [token, last];
   }
 
-  record(sent: string, response: ClientHttpResponse): void {
+  /**
+   * Returns the response for the caller. A 401 for the fallback says nothing about the application's token, so
+   * the retryable response to that token takes its place.
+   */
+  record(sent: string, response: ClientHttpResponse): ClientHttpResponse {
+    const unverified = this.#unverified;
     if (response.status < 300) this.accept(sent);
-    else if (response.status === 401) this.#unverified = undefined;
-    else if (isUnverified(response)) this.#unverified = { token: sent, untilMs: monotonicMs() + retryMs };
+    else if (isUnverified(response))
+      this.#unverified = { token: sent, response, atMs: monotonicMs(), retryMs };
+    else if (response.status === 401 && sent === this.#substitute && unverified !== undefined) {
+      unverified.retryMs = rejectedRetryMs;
+      const { status, headers, text } = unverified.response;
+      return { status, headers: { ...headers, ...response.headers }, text };
+    } else if (response.status === 401 && sent === unverified?.token) unverified.retryMs = 0;
+    return response;
   }
 }
 

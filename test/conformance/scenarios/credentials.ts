@@ -57,6 +57,19 @@ function jwtFor(lifeMs: number, by = signer): string {
   return by.sign({ ...claimsAt(Date.now()), exp: Math.ceil((Date.now() + lifeMs) / 1_000) });
 }
 
+async function untilExpired(scene: Scene, jwt: string): Promise<void> {
+  const init = {
+    method: "POST",
+    headers: { "holdfast-token": jwt, "content-type": "application/json" },
+    body: "{}",
+  };
+  await scene.until("a JWT's expiry", async () => {
+    await pause(200);
+    const response = await fetch(`${scene.cluster.urls[0]}/v1/sessions`, init);
+    return /"reason":"(jwt-)?expired"/.test(await response.text());
+  });
+}
+
 const supplierCalls = ({ events }: Driver): number => events.filter(({ event }) => event === "token").length;
 
 const caOf = ({ cluster }: Scene): string => join(cluster.directory, "tls/ca.crt");
@@ -209,18 +222,7 @@ export const credentials: readonly Scenario[] = [
         for (; isRunning; await pause(100)) await client.release(await client.lock(scene.name(`${i}`)));
       };
       /** A JWT that is issued now outlives the one that the client has. */
-      const untilExpiry = async (): Promise<void> => {
-        const init = {
-          method: "POST",
-          headers: { "holdfast-token": issue(), "content-type": "application/json" },
-          body: "{}",
-        };
-        await scene.until("a JWT's expiry", async () => {
-          await pause(200);
-          const response = await fetch(`${scene.cluster.urls[0]}/v1/sessions`, init);
-          return /"reason":"(jwt-)?expired"/.test(await response.text());
-        });
-      };
+      const untilExpiry = (): Promise<void> => untilExpired(scene, issue());
 
       const expiries = untilExpiry()
         .then(untilExpiry)
@@ -283,6 +285,36 @@ export const credentials: readonly Scenario[] = [
 
       expect(await client.holds(hold)).toBe(true);
       await client.lock(scene.name("b"));
+    },
+  },
+  {
+    title: "retries an acquire if its last accepted JWT has expired and the node cannot verify the new one",
+    needs: ["refresh"],
+    cluster: startSecuredCluster,
+    async run(scene) {
+      const { tokenFile, supply } = await admitJwts(scene);
+      let last = supply(jwtFor(jwtLifeMs));
+      const issuing = setInterval(() => (last = supply(jwtFor(jwtLifeMs))), 200);
+      scene.defer(() => clearInterval(issuing));
+      const environment = { HOLDFAST_CA: caOf(scene), HOLDFAST_TOKEN_FILE: tokenFile };
+      const { client, proxy } = await scene.client({
+        ttlMs: 120_000,
+        timeoutMs: 30_000,
+        environment,
+        spell: overTls,
+      });
+      await client.lock(scene.name("a"));
+      clearInterval(issuing);
+      await untilExpired(scene, last);
+      supply(jwtFor(600_000, new Signer("unpublished")));
+      // The next connection then presents the new JWT first.
+      proxy.reset();
+
+      const waits = ["b", "c", "d"].map((name) => client.request(scene.name(name)));
+      await pause(4_000);
+      supply(jwtFor(600_000));
+
+      for (const wait of waits) await succeeded(wait);
     },
   },
   {

@@ -8,7 +8,7 @@ import ssl
 import time
 from typing import Callable
 
-from ._classify import Reply
+from ._classify import Reply, Verdict
 from ._errors import HoldfastError
 from ._signals import reraise_if_from_handler
 from ._supplier import Supplier
@@ -36,6 +36,8 @@ class Credentials:
         # The last two accepted tokens, newest first. One node may accept a JWT that another cannot verify.
         self._accepted = "", ""
         self._unverified = "", 0.0  # A JWT whose key a node lacks, and when to try it again.
+        self._unverified_reply: Reply | None = None
+        self._substitute = ""  # The token that last stood in for a newer one.
         self.is_anonymous = False  # If true, no token may be sent.
 
     def prepare(self, timeout: float) -> None:
@@ -65,18 +67,31 @@ class Credentials:
     def _choose(self, newest: str) -> str:
         """Falls back to the last accepted JWT while a node cannot verify the newest."""
         unverified, retry_at = self._unverified
+        if newest == self._substitute:
+            self._substitute = ""
         if newest != unverified or time.monotonic() >= retry_at:
             return newest
-        return next((each for each in self._accepted if each and each != newest), newest)
+        substitute = next((each for each in self._accepted if each and each != newest), "")
+        self._substitute = substitute
+        return substitute or newest
 
-    def record(self, token: str, reply: Reply) -> None:
+    def record(self, token: str, reply: Reply) -> Reply:
+        """Returns the reply for the caller.
+
+        A 401 for the fallback says nothing about the application's token, so the retryable reply to that
+        token takes its place.
+        """
         if reply.status < 300 and reply.headers:
             if token != self._accepted[0]:
                 self._accepted = token, self._accepted[0]
         elif reply.status == 401:
             self._unverified = "", 0.0
+            if token == self._substitute and reply.verdict is Verdict.FINAL and self._unverified_reply:
+                return self._unverified_reply._replace(headers=reply.headers, cluster_id=reply.cluster_id)
         elif reply.body.get("reason") == "jwt-key":
+            self._unverified_reply = reply
             self._unverified = token, time.monotonic() + _FALLBACK_SECONDS
+        return reply
 
     def has_new_token(self, rejected: str, status: int) -> bool:
         if self._supplier is None:

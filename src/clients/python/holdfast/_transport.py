@@ -159,7 +159,7 @@ class Transport:
             self.credentials.expire()
             raise
         reply = classify(response, self._identity.cluster.id, has_prefix=base.count("/") > 2)
-        self.credentials.record(token, reply)
+        reply = self.credentials.record(token, reply)
         if may_retry and reply.needs_token and self.credentials.has_new_token(token, reply.status):
             return self._send(pool, base, request, cluster, tick, may_retry=False)
         return reply
