@@ -8,10 +8,12 @@ import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { Redis } from "ioredis";
 import { afterAll, beforeAll, expect, test } from "vitest";
+import type { ClusterView } from "../../src/api/types.ts";
 import { createAuthority, issue, memberUses, validFor } from "../../src/server/certs/issue.ts";
 import { run } from "../cli/process.ts";
 import { Cluster } from "../support/cluster.ts";
 import { until } from "../support/wait.ts";
+import { probe } from "../tools/chaos/probe.ts";
 
 let cluster: Cluster;
 const clients: Redis[] = [];
@@ -19,6 +21,13 @@ const validity = validFor(30, new Date());
 /** A corporate CA that signs only the client-facing certificates. */
 const company = createAuthority("company", validity);
 const pathOf = (...path: readonly string[]): string => join(cluster.directory, ...path);
+const countCas = `
+  const tls = require("node:tls");
+  const create = tls.createSecureContext;
+  tls.createSecureContext = (options) => {
+    if (options?.ca) console.error("parsed", String(options.ca).split("BEGIN").length - 1, "CAs");
+    return create(options);
+  };`;
 
 beforeAll(async () => {
   cluster = await Cluster.create();
@@ -26,9 +35,12 @@ beforeAll(async () => {
   const text = readFileSync(cluster.configPath, "utf8");
   writeFileSync(cluster.configPath, text.replace(/^(# )?security: .*$/m, "security: { tls: tls }"));
   writeFileSync(pathOf("company.crt"), company.certificate);
-  process.env["NODE_EXTRA_CA_CERTS"] = pathOf("company.crt");
-  for (const node of cluster.nodes) node.start();
-  delete process.env["NODE_EXTRA_CA_CERTS"];
+  writeFileSync(pathOf("count-cas.cjs"), countCas);
+  const environment = {
+    NODE_EXTRA_CA_CERTS: pathOf("company.crt"),
+    NODE_OPTIONS: `--require ${JSON.stringify(pathOf("count-cas.cjs"))}`,
+  };
+  for (const node of cluster.nodes) node.start({ environment });
 });
 
 afterAll(async () => {
@@ -86,16 +98,38 @@ test("a token grants Redis clients access to its key prefix on every node, until
   expect(await errorCodeOf(clientOf(1).get("jobs/0"))).toBe("NOAUTH");
 });
 
+test("proxying does not parse the default CAs, which would block the event loop", async () => {
+  const token = readFileSync(pathOf("tls", "admin.token"), "utf8").trim();
+  for (const node of [0, 1, 2]) expect(await clientOf(node, token).ping()).toBe("PONG");
+
+  const counts = cluster.nodes.flatMap(({ stderr }) => stderr.match(/parsed \d+ CAs/g) ?? []);
+  expect(new Set(counts)).toEqual(new Set(["parsed 1 CAs"]));
+});
+
 test("nodes proxy Redis clients even if the client-facing certificates are signed by a different CA", async () => {
   const token = readFileSync(pathOf("tls", "admin.token"), "utf8").trim();
-  for (const node of cluster.nodes) {
+  const both = `${company.certificate}\n${readFileSync(pathOf("tls", "ca.crt"), "utf8")}`;
+  // The leader goes first, so that followers without an http.crt must trust one.
+  const leaderId = (
+    await probe<ClusterView>(
+      `${cluster.urls[0]?.replace("http:", "https:")}/v1/cluster`,
+      pathOf("tls"),
+      60_000,
+    )
+  )?.leader;
+  expect(cluster.nodes.map(({ id }) => id)).toContain(leaderId);
+  for (const node of cluster.nodes.toSorted(
+    (a, b) => Number(b.id === leaderId) - Number(a.id === leaderId),
+  )) {
     const subject = { name: node.id, uris: [], hosts: ["127.0.0.1"], uses: memberUses };
     const { certificate, key } = issue(company, subject, validity);
     writeFileSync(pathOf("tls", node.id, "http.key"), key, { mode: 0o600 });
     writeFileSync(pathOf("tls", node.id, "http.crt"), certificate);
     node.signal("SIGHUP");
+    await until(() => node.stderr.includes("tls-renewed"));
+    for (const i of [0, 1, 2])
+      expect(await clientOf(i, token, both).set(`mixed/${node.id}/${i}`, "x")).toBe("OK");
   }
-  await until(() => cluster.nodes.every(({ stderr }) => stderr.includes("tls-renewed")));
 
   for (const node of [0, 1, 2])
     expect(await clientOf(node, token, company.certificate).set(`company/${node}`, "x")).toBe("OK");

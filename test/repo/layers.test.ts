@@ -232,7 +232,7 @@ const layers: Readonly<Record<string, Layer>> = {
       "api/names.ts",
       "api/routes.ts",
       "base",
-      "server/certs/client-context.ts",
+      "server/certs/client-port.ts",
       "server/frontend/listener",
       "core/locks/barriers.ts",
       "core/locks/commands.ts",

@@ -6,10 +6,9 @@
  *    client ─▶ follower ─ "+", then the raw bytes ─▶ leader ─▶ connection.ts
  */
 import { connect, type Socket } from "node:net";
-import { connect as connectSecurely } from "node:tls";
 import { InvariantError } from "../../../base/assert.ts";
 import { keysVersion } from "../../../core/locks/versions.ts";
-import { clientContext } from "../../certs/client-context.ts";
+import { connectToClientPort } from "../../certs/client-port.ts";
 import {
   type GateOptions,
   identifyCaller,
@@ -152,15 +151,20 @@ export class RedisServer implements OtherProtocol {
   #proxy(open: OpenConnection, address: Pick<RedisConnectionHost, "host" | "port">): void {
     const { socket } = open;
     const { tls, onProxyError } = this.#options;
-    const upstream =
-      tls === undefined
-        ? connect(address)
-        : connectSecurely({ ...address, secureContext: clientContext(tls.certificates.current) });
-    upstream.setNoDelay(true).write(Buffer.of(plus));
-    upstream.on("error", ({ message }) => onProxyError(`${address.host}:${address.port}`, message));
-    upstream.on("close", () => this.#end(open));
-    socket.on("close", () => upstream.destroy());
-    socket.pipe(upstream).pipe(socket);
+    const failed = (message: string): void => {
+      onProxyError(`${address.host}:${address.port}`, message);
+      this.#end(open);
+    };
+    const connected = (upstream: Socket): void => {
+      upstream.setNoDelay(true).write(Buffer.of(plus));
+      upstream.on("close", () => this.#end(open));
+      socket.pipe(upstream).pipe(socket);
+    };
+    if (tls === undefined) {
+      const upstream = connect(address).on("error", ({ message }) => failed(message));
+      socket.on("close", () => upstream.destroy());
+      connected(upstream);
+    } else socket.on("close", connectToClientPort(address, tls.certificates.current, { connected, failed }));
   }
 
   #serveLocally(open: OpenConnection, address: Pick<RedisConnectionHost, "host" | "port">): void {
