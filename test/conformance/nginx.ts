@@ -21,7 +21,7 @@ export function documentedConfig(nodeUrls: readonly string[]): string {
 }
 
 /** Starts nginx and returns its URL. `config` is the content of the `http` block, with `listen 7400;`. */
-export async function startNginx(scene: Scene, config: string): Promise<string> {
+export async function startNginx(scene: Pick<Scene, "defer" | "until">, config: string): Promise<string> {
   const [port] = await freePorts(1);
   const directory = mkdtempSync(join(tmpdir(), "holdfast-nginx-"));
   const paths = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"].map(
