@@ -76,16 +76,27 @@ describe.runIf(isFullRun)("seeded bugs:", () => {
   for (const bug of seededBugs) if (bug.hangs !== true) testSeededBug(bug);
 });
 
+/**
+ * Moves neighbors far apart, by multiples of the golden ratio. In the order of the list, ten tests would start
+ * their own clusters at once, and starve the tests that hold a short lease.
+ */
+function interleaved<T>(items: readonly T[]): readonly T[] {
+  return items
+    .map((item, i) => ({ item, position: (i * 0.618_034) % 1 }))
+    .sort((a, b) => a.position - b.position)
+    .map(({ item }) => item);
+}
+
 describe("conformance:", () => {
   for (const bug of seededBugs) if (isFullRun && bug.hangs === true) testSeededBug(bug);
 
-  for (const scenario of scenarios)
-    for (const { name, skipReason, command, only, features } of prepared) {
-      if (only?.includes(scenario) === false) continue;
-      const title = `${name} ${scenario.title}`;
-      if (command === undefined) it.concurrent.skip(`${title} (${skipReason})`);
-      else if (scenario.skipReason !== undefined) it.concurrent.skip(`${title} (${scenario.skipReason})`);
-      else if ((scenario.needs ?? []).every((feature) => features?.includes(feature)))
-        it.concurrent(title, () => runScenario(scenario, command, shared));
-    }
+  const tests = scenarios.flatMap((scenario) => prepared.map((client) => ({ scenario, ...client })));
+  for (const { scenario, name, skipReason, command, only, features } of interleaved(tests)) {
+    if (only?.includes(scenario) === false) continue;
+    const title = `${name} ${scenario.title}`;
+    if (command === undefined) it.concurrent.skip(`${title} (${skipReason})`);
+    else if (scenario.skipReason !== undefined) it.concurrent.skip(`${title} (${scenario.skipReason})`);
+    else if ((scenario.needs ?? []).every((feature) => features?.includes(feature)))
+      it.concurrent(title, () => runScenario(scenario, command, shared));
+  }
 });

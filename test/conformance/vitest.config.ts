@@ -4,6 +4,6 @@ import { projectOf } from "../support/project.ts";
 
 export default projectOf("conformance", {
   reporters: ["verbose", "./test/support/reporter.ts"],
-  // Most scenarios wait for a lease to run out.
-  maxConcurrency: 5 * availableParallelism(),
+  // Most scenarios wait for a lease to run out. More of them at once saturate slow CPUs, and lose short leases.
+  maxConcurrency: 3 * availableParallelism(),
 });

@@ -16,7 +16,6 @@ import { proxies } from "./proxies.ts";
 import { restarts } from "./restarts.ts";
 import { shutdown } from "./shutdown.ts";
 
-/** The slowest groups come first, so that the others run while they wait. */
 export const scenarios: readonly Scenario[] = [
   ...outages,
   ...proxies,
