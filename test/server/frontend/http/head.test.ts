@@ -45,9 +45,9 @@ it.each(getRoutes)("HEAD on %s matches GET and never long-polls", async (id) => 
     get.status,
     get.headers.get("content-type"),
   ]);
-  // Fields that report remaining time may have become one digit shorter between the two requests.
+  // Between the two requests, times can change by a digit, and an uncommitted tick adds a line to the page.
   const lengths = [get, head].map(({ headers }) => Number(headers.get("content-length")));
-  expect(Math.min(...lengths)).toBeGreaterThan(Math.max(...lengths) - 5);
+  expect(Math.min(...lengths)).toBeGreaterThan(0.98 * Math.max(...lengths) - 5);
   expect(await head.text()).toBe("");
 });
 
