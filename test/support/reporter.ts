@@ -1,6 +1,7 @@
 /**
  * Ends a run with a command that replays each failed file, and the line `N passed, N failed, N skipped`. In
- * CI it also names each skipped test, for `.ci/run` to compare with `.ci/allowed-skips`.
+ * CI it also names each failed test, for `.ci/run` to repeat at its end, and each skipped test, for it to
+ * compare with `.ci/allowed-skips`.
  */
 import { relative } from "node:path";
 import type { Reporter, TestModule } from "vitest/node";
@@ -13,6 +14,8 @@ export default class SummaryReporter implements Reporter {
     for (const module of modules) {
       for (const test of module.children.allTests()) {
         const result = test.result();
+        if (result.state === "failed" && process.env["CI"])
+          lines.push(`failed: ${test.fullName}: ${result.errors[0]?.message.split("\n")[0]?.slice(0, 300)}`);
         if (result.state === "passed" || result.state === "failed") counts[result.state]++;
         else {
           counts.skipped++;
