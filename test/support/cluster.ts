@@ -44,6 +44,8 @@ export interface StartOptions extends Pick<NodeOptions, "inProcess"> {
   readonly program?: readonly string[];
   /** Additional environment variables. */
   readonly environment?: Readonly<Record<string, string>>;
+  /** Runs the node in its own session, which Linux's autogroup scheduling gives its own share of the CPUs. */
+  readonly hasOwnSession?: boolean | undefined;
 }
 
 export interface RunningServer {
@@ -55,16 +57,19 @@ export interface RunningServer {
 function startNodeProcess(
   { config, id, data }: { readonly config: string; readonly id: string; readonly data: string },
   onText: (text: string) => void,
-  { program: command = [program], environment: extra }: StartOptions,
+  { program: command = [program], environment: extra, hasOwnSession = false }: StartOptions,
 ): RunningServer {
   const args = [...command, "server", "--config", config, "--id", id, "--data", data];
+  // A terminal's signals do not reach another session.
+  if (hasOwnSession) args.push("--until-stdin-ends");
   // Nodes also read configuration from the environment, so drop `HOLDFAST_*`.
   const environment = Object.entries(process.env).filter(([name]) => !name.startsWith("HOLDFAST_"));
   const child = spawn(process.execPath, args, {
     env: { ...Object.fromEntries(environment), ...extra },
-    stdio: ["ignore", "ignore", "pipe"],
+    detached: hasOwnSession,
+    stdio: [hasOwnSession ? "pipe" : "ignore", "ignore", "pipe"],
   });
-  child.stderr.setEncoding("utf8").on("data", onText);
+  child.stderr?.setEncoding("utf8").on("data", onText);
   const exit = new Promise<Exit>((resolve) => {
     child.on("exit", (code, signal) => resolve({ code, signal }));
   });

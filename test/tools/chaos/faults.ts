@@ -8,7 +8,7 @@ import { join } from "node:path";
 import { unreachable } from "../../../src/base/assert.ts";
 import { pause } from "../../support/wait.ts";
 import type { DiskCapabilities } from "./disks.ts";
-import { formatExit, isStorageRejection, type Member, type Members } from "./members.ts";
+import { formatExit, isStorageRejection, type Member, type Members, startLimitMs } from "./members.ts";
 import { combineUndos, type Undo } from "./network.ts";
 import type { Flow } from "./proxy.ts";
 import { type FaultKind, isLight, type PlannedFault, toleratedFailures } from "./schedule.ts";
@@ -292,9 +292,6 @@ async function resetLinks(
 }
 
 // ---- data directories
-
-/** How long a starting node may take to either exit or become ready. */
-const startLimitMs = 12_000;
 
 async function wipe(member: Member, context: FaultContext): Promise<Injection> {
   const { node } = member;

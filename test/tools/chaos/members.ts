@@ -34,6 +34,7 @@ export interface MembersOptions {
 export interface Build {
   /** The path of `holdfast.js`. */
   readonly program: string;
+  readonly hasOwnSession?: boolean;
   readonly nodeOptions?: readonly string[];
   readonly environment?: Readonly<Record<string, string>>;
 }
@@ -47,6 +48,14 @@ interface ClusterConfig {
 export const timing = { tickMs: 50, heartbeatMs: 100, electionTimeoutMs: 400 };
 /** The minimum session TTL: four times the longest election timeout. */
 export const ttlMs = 8 * timing.electionTimeoutMs;
+/**
+ * How long a starting node may take to either exit or become ready. The workload saturates the CPUs, so on two
+ * slow cores a node needs 15 s to load, replay its log and catch up.
+ */
+export const startLimitMs = 45_000;
+
+/** Node.js 20 parses these CAs at startup, in every snapshot process and CLI call. No test needs them. */
+export const withoutExtraCas = { NODE_EXTRA_CA_CERTS: "" };
 
 const stressConfig: ClusterConfig = {
   timing,
@@ -132,8 +141,9 @@ export class Member {
     const environment = { NODE_OPTIONS: `--require ${preload}`, CHAOS_DISK_DELAY: this.diskDelayPath };
     this.node.start({
       ...options,
+      hasOwnSession: this.build.hasOwnSession,
       program: [...(this.build.nodeOptions ?? []), this.build.program],
-      environment: { ...environment, ...this.build.environment },
+      environment: { ...environment, ...withoutExtraCas, ...this.build.environment },
     });
     this.#timeline.add(this.id, `started as process ${this.node.pid}`);
     void this.node.exit.then((exit) => {

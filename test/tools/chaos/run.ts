@@ -16,7 +16,7 @@ import { type FaultContext, type Injection, injectFault } from "./faults.ts";
 import { type FaultWindow, type Figures, figuresOf } from "./figures.ts";
 import { judgeJournals, readJournals } from "./journals.ts";
 import { Languages } from "./languages.ts";
-import { formatExit, Members, timing, ttlMs } from "./members.ts";
+import { formatExit, Members, startLimitMs, timing, ttlMs } from "./members.ts";
 import type { WorkloadSpec } from "./messages.ts";
 import { createSchedule, type FaultKind, type PlannedFault, type Strike } from "./schedule.ts";
 import { Timeline } from "./timeline.ts";
@@ -78,6 +78,7 @@ const safeSecondsMin = 8;
 const waitMsMax = 2_500;
 /** Twice the longest election timeout, plus time for a loaded machine to start processes. */
 const recoveryLimitMs = 2 * 2 * timing.electionTimeoutMs + 3_000;
+/** After faults that restarted no member. */
 const readyLimitMs = 15_000;
 const warmUpMs = 1_500;
 /** On a busy machine, the fault-free window is extended until enough operations have completed. */
@@ -234,6 +235,7 @@ class Run {
     };
     const from = nowMs();
     const before = workers.completed;
+    const pids = members.all.map(({ node }) => node.pid);
     await Promise.all(
       faults.map(async (fault, i) => {
         await pause(i * Math.round((fault.draws[7] ?? 0) * 400));
@@ -246,10 +248,11 @@ class Run {
     const isQuorumSafe = faults.every((fault) => fault.isQuorumSafe);
     const healedAt = nowMs();
     this.#windows.push({ from, to: healedAt, isQuorumSafe });
-    const lacking = await members.unready(readyLimitMs);
+    const limitMs = members.all.some(({ node }, i) => node.pid !== pids[i]) ? startLimitMs : readyLimitMs;
+    const lacking = await members.unready(limitMs);
     for (const member of lacking) {
       this.#reportViolation(
-        `${member.id} is not ready ${readyLimitMs} ms after ${faults.map(({ kind }) => kind).join(" and ")}`,
+        `${member.id} is not ready ${limitMs} ms after ${faults.map(({ kind }) => kind).join(" and ")}`,
       );
       if (!member.isUp) member.outBecause = "it exited";
     }

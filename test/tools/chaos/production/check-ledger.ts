@@ -108,10 +108,10 @@ export function findErrors(ledger: Ledger): readonly string[] {
       return [];
     const isStopping = line > (instance.stopping?.line ?? Infinity);
     if (code === "closed" && isStopping && (holds.length === 0 || form === "elect")) return [];
-    if (ledger.allows("rejections", ms)) return [];
+    if (ledger.allows("losses", ms)) return [];
     if (!["unavailable", "indeterminate"].includes(code) || !ledger.allows("timeouts", ms))
       return `${ledger.describe(task, result)}: ${code} ${detail}`;
-    timeouts++;
+    if (!ledger.allows("outages", ms)) timeouts++;
     return [];
   });
   const { size } = ledger.tasks;

@@ -152,7 +152,7 @@ export const lastingNodeFaults: readonly ScheduledEvent[] = [
 export const issuerOutage: ScheduledEvent = {
   name: "issuer-outage",
   // The last JWTs that the nodes can verify expire.
-  impact: "rejections",
+  impact: "outages",
   run: (world) =>
     untilAlert(world, ["HoldfastIssuerFailing"], () => {
       world.site.issuer.isUnreachable = true;

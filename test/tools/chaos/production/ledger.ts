@@ -22,7 +22,7 @@ export interface TaskSpec {
 }
 
 /** The worst that an event may cause. Each level includes those before it. */
-export const impacts = ["none", "timeouts", "rejections", "losses"] as const;
+export const impacts = ["none", "timeouts", "outages", "losses"] as const;
 export type Impact = (typeof impacts)[number];
 
 export type ControllerLine =
@@ -85,6 +85,8 @@ export class Ledger {
   readonly events = new Map<number, Period>();
   /** In the order in which they began. */
   readonly holds: Hold[] = [];
+  /** The longest time between two of the controller's lines. Seconds mean that the host stalled. */
+  longestGapMs = 0;
   #line = 0;
   #ms = 0;
 
@@ -107,6 +109,7 @@ export class Ledger {
   }
 
   #addControllerLine(line: ControllerLine & { readonly ms: number }): void {
+    if (this.#ms > 0) this.longestGapMs = Math.max(this.longestGapMs, line.ms - this.#ms);
     this.#ms = line.ms;
     const at = { line: this.#line, ms: line.ms };
     switch (line.kind) {

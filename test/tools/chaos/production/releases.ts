@@ -62,6 +62,8 @@ export async function install(release: string | undefined, directory: string): P
     directory,
     server: {
       program: join(directory, "node_modules/holdfast/bin/holdfast.js"),
+      // As under a service manager. Otherwise one snapshot process gets as much CPU time as all nodes together.
+      hasOwnSession: true,
       // What Node.js derives from a container's limit.
       nodeOptions: [`--max-old-space-size=${memoryLimitMiB / 2}`],
       environment: isPrevious ? {} : { HOLDFAST_NODE_MEMORY_BYTES: String(memoryLimitMiB << 20) },

@@ -52,7 +52,8 @@ export class Replica {
     const isPrevious = installation === site.previous;
     const { command, environment, token } = this.#setUp(installation, isPrevious);
     file.write({ kind: "started", id, replica: this.name, token, isPrevious });
-    const started = site.workspace.start(this.name, command, {
+    // Real nodes have their own CPUs. Without this, a deploy starves all three, which no event allows for.
+    const started = site.workspace.start(this.name, ["nice", "-n", "5", ...command], {
       cwd: installation.directory,
       environment,
       stdout: file.descriptor,

@@ -2,6 +2,7 @@
 import { rmSync } from "node:fs";
 import { present } from "../../../../src/base/assert.ts";
 import { pause } from "../../../support/wait.ts";
+import { startLimitMs } from "../members.ts";
 import { shuffled } from "../schedule.ts";
 import type { ScheduledEvent } from "./events.ts";
 import { jwtLifetimeMs } from "./issuer.ts";
@@ -9,7 +10,7 @@ import { deployBridge, publishCa, type Site } from "./site.ts";
 import { within } from "./workspace.ts";
 
 export async function checkReady({ members }: Site): Promise<void> {
-  const unready = await members.unready(45_000);
+  const unready = await members.unready(startLimitMs);
   if (unready.length > 0) throw new Error(`not ready: ${unready.map(({ id }) => id).join(", ")}`);
 }
 

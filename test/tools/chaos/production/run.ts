@@ -82,6 +82,8 @@ export async function runProfile({
   progress(
     `${ledger.tasks.size} calls, ${ledger.holds.length} holds, ${ledger.events.size} events; a node peaked at ${usage.peakMiB} MiB`,
   );
+  progress(`the controller's longest pause was ${ledger.longestGapMs} ms`);
+  const reports = await checkReports(world);
   const exits = site.members.unexpected.map(
     ({ id, exit, logTail }) => `${id}: ${formatExit(exit)}\n${logTail}`,
   );
@@ -96,7 +98,7 @@ export async function runProfile({
     "no unfinished job is recorded": checks.findFalseSuccesses(ledger),
     "calls fail only as far as a fault explains": checks.findErrors(ledger),
     "every application is served, and no lock leaks": checks.findStarvation(ledger),
-    ...(await checkReports(world)),
+    ...reports,
     "each lasting fault fires its alert": violations.missingAlerts,
     "a healthy period fires no alert": violations.falseAlerts,
     "memory, threads and descriptors level off": growth,
@@ -157,6 +159,10 @@ async function checkReports({ site, ledger }: World): Promise<Verdict> {
     save(site.workspace, `${member.id}-history.jsonl`, `${JSON.stringify(body)}\n`);
     return body;
   };
+  // First, because the jobs have stopped and will soon be overdue.
+  const jobs = await site
+    .admin("jobs", "-o", "json")
+    .then((json) => compareJobs(ledger, (JSON.parse(json) as JobsView).items), failure);
   return {
     "the history agrees with the ledger": await onEach(async (member) => {
       const path = "/v1/history?prefix=app/&limit=1000";
@@ -171,9 +177,7 @@ async function checkReports({ site, ledger }: World): Promise<Verdict> {
         await get<HistoryStatsView>(member, "/v1/history/stats?prefix=app/&live=true"),
       ),
     ),
-    "`holdfast jobs` agrees with the ledger": await site
-      .admin("jobs", "-o", "json")
-      .then((json) => compareJobs(ledger, (JSON.parse(json) as JobsView).items), failure),
+    "`holdfast jobs` agrees with the ledger": jobs,
   };
 }
 

@@ -5,6 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { processTreeOf } from "../../bench/processes.ts";
+import { withoutExtraCas } from "../members.ts";
 
 export interface Started {
   readonly child: ChildProcess;
@@ -82,7 +83,7 @@ export class Workspace {
   }
 }
 
-/** A process group would need its own session, which Linux gives as much CPU time as all nodes together. */
+/** A process group would need its own session, which Linux gives as much CPU time as a node. */
 function killTree(pid: number): void {
   process.kill(pid, "SIGSTOP");
   for (const each of processTreeOf(pid)) {
@@ -97,7 +98,7 @@ function killTree(pid: number): void {
 /** Drops the caller's own Holdfast settings. */
 export function environmentWith(variables: Readonly<Record<string, string>> = {}): NodeJS.ProcessEnv {
   const inherited = Object.entries(process.env).filter(([name]) => !name.startsWith("HOLDFAST_"));
-  return { ...Object.fromEntries(inherited), ...variables };
+  return { ...Object.fromEntries(inherited), ...withoutExtraCas, ...variables };
 }
 
 /** Returns whether the condition became true in time. */

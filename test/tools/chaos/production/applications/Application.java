@@ -42,16 +42,26 @@ final class Application {
     fails = task[6].equals("fail");
   }
 
-  public static void main(String[] args) {
+  public static void main(String[] args) throws InterruptedException {
     Runtime.getRuntime().addShutdownHook(new Thread(() -> {
       CLIENT.shutdown(); // since 0.5.0
       CLIENT.close();
       RUNNING.arriveAndAwaitAdvance();
     }));
+    warmUp();
     new BufferedReader(new InputStreamReader(System.in, UTF_8)).lines().forEach(line -> {
       RUNNING.register();
       new Thread(new Application(line.split(" "))::run).start();
     });
+  }
+
+  /** On a saturated host, a JVM's first TLS request takes longer than a task's wait timeout. */
+  private static void warmUp() throws InterruptedException {
+    try {
+      CLIENT.holders("app/stock");
+    } catch (HoldfastException error) {
+      System.err.println("warm-up failed: " + error);
+    }
   }
 
   private static Holdfast connect(String source) {

@@ -1,6 +1,7 @@
 """The Python client's application. ../README.md describes its input and output."""
 
 import os
+import select
 import signal
 import sys
 import threading
@@ -66,5 +67,12 @@ def stop(*_):
 
 
 signal.signal(signal.SIGTERM, stop)
-for each in sys.stdin:
-    threading.Thread(target=perform, args=[each]).start()
+while True:
+    # A signal that another thread receives does not wake the main thread, which must run its handler.
+    if select.select([sys.stdin], [], [], 0.2)[0]:
+        # Each line is one atomic write, and this read empties the pipe, so no line is split.
+        lines = os.read(0, 1 << 20).decode().splitlines()
+        if not lines:
+            break
+        for each in lines:
+            threading.Thread(target=perform, args=[each]).start()
