@@ -37,16 +37,20 @@ function rejected(why: string): PeerVerification {
 export const unknownAuthorityMessage =
   "its certificate is signed by a CA that is not in the rejecting node's ca.crt";
 
-/** Translates an OpenSSL verification error code into a message. */
+/** Translates an OpenSSL verification error code, which can be about any certificate in the chain. */
 function describeVerifyError(
   code: string,
   { validFrom, validTo }: Pick<X509Certificate, "validFrom" | "validTo">,
 ): string {
   switch (code) {
     case "CERT_HAS_EXPIRED":
-      return `its certificate expired on ${validTo}`;
+      return Date.parse(validTo) <= Date.now()
+        ? `its certificate expired on ${validTo}`
+        : "a CA in its certificate chain has expired";
     case "CERT_NOT_YET_VALID":
-      return `its certificate is not valid until ${validFrom}`;
+      return Date.parse(validFrom) > Date.now()
+        ? `its certificate is not valid until ${validFrom}`
+        : "a CA in its certificate chain is not valid yet";
     case "INVALID_PURPOSE":
       return "its certificate is not a member certificate: it must allow both server and client authentication";
     case "DEPTH_ZERO_SELF_SIGNED_CERT":

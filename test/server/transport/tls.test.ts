@@ -6,7 +6,7 @@ import { once } from "node:events";
 import { connect as connectPlain, type Socket } from "node:net";
 import { type ConnectionOptions, connect } from "node:tls";
 import { afterEach, describe, expect, it } from "vitest";
-import { issue, issueMember, memberUri, memberUses } from "../../../src/server/certs/issue.ts";
+import { createAuthority, issue, issueMember, memberUri, memberUses } from "../../../src/server/certs/issue.ts";
 import type { MemberAddress } from "../../../src/server/transport/bootstrap-decision.ts";
 import { encodeHello } from "../../../src/server/transport/hello.ts";
 import { Link } from "../../../src/server/transport/link.ts";
@@ -178,6 +178,21 @@ describe("a member that requires TLS", () => {
       "n3",
     ],
   } as const;
+
+  it.each([
+    [-9, /^certificate: a CA in its certificate chain has expired/],
+    [1, /^certificate: a CA in its certificate chain is not valid yet/],
+  ])("blames the CA of a valid certificate if the CA's week starts in %i days", async (days, expected) => {
+    const from = new Date(Date.now() + days * dayMs);
+    const ca = createAuthority("invalid", { from, to: new Date(from.getTime() + 7 * dayMs) });
+    const files = new Files(issued("n1"));
+    files.replace(filesOf(issued("n1"), authority.certificate + ca.certificate));
+    const addresses = await freeAddresses(["n1"]);
+    await start("n1", addresses, { files });
+    const { certificate: cert, key } = issued("n2", ca);
+
+    expect(await rejectionFor(addresses[0] as MemberAddress, { cert, key })).toMatch(expected);
+  });
 
   it.each(Object.entries(wrong))("rejects %s", async (_what, [shown, expected, name]) => {
     const [address] = await freeAddresses(["n1"]);
