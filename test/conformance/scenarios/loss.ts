@@ -85,6 +85,25 @@ export const loss: readonly Scenario[] = [
     },
   },
   {
+    title: "reports a loss if the maximum hold time elapses before the grant arrives",
+    // `holdfast run` exits with 75 instead, because its command has not started.
+    needs: ["max-hold", "callbacks"],
+    async run(scene) {
+      const name = scene.name("a");
+      const rival = await scene.operator.compete(name);
+      const { client, proxy } = await scene.client({ ttlMs: 60_000 });
+      const { reply } = client.request(name, { maxHoldMs: 300 });
+      await scene.until("the queued claim", async () => (await scene.operator.lock(name)).queueLength === 1);
+
+      proxy.partition();
+      await rival.release();
+      await scene.until("the hold's end", async () => (await scene.operator.lock(name)).holders.length === 0);
+      proxy.heal();
+
+      expect(await reply).toMatchObject({ error: "lost" });
+    },
+  },
+  {
     title: "does not give a named holder a hold again after reporting that its maximum hold time has elapsed",
     // Only a client that outlives its holds can remember the loss, and such a client has callbacks.
     needs: ["named", "max-hold", "callbacks"],

@@ -16,8 +16,17 @@ from ._arguments import Target, lock_path, name_of, trim
 from ._claims import POLL_SECONDS, Claim
 from ._clock import now
 from ._concurrency import AwaitableEvent
-from ._errors import HoldfastError, Json, NotAcquired, expect_success, lost_earlier_error, rejection_error
+from ._errors import (
+    HoldfastError,
+    Json,
+    NotAcquired,
+    expect_success,
+    lost_earlier_error,
+    lost_error,
+    rejection_error,
+)
 from ._events import logger
+from ._outcomes import MAX_HOLD
 from ._runtime import Runtime
 from ._session import Session
 from ._transport import Abandoned
@@ -277,6 +286,8 @@ class Acquisition:
         if session.is_over or code.startswith("session-") or body.get("missing") == "session":
             session.end(body.get("detail", "its session has ended"))
             return 0
+        if code == "max-hold":  # It elapsed before the grant arrived.
+            raise lost_error(name, MAX_HOLD)
         if status == 422 and "/waitMs" in str(body.get("errors")):
             if self._deadline == math.inf and self._wait_max == _WAIT_SECONDS_MAX:
                 settings = session.nodes.request("GET", "/v1/cluster")[1].get("settings", {})
