@@ -6,7 +6,13 @@ import { once } from "node:events";
 import { connect as connectPlain, type Socket } from "node:net";
 import { type ConnectionOptions, connect } from "node:tls";
 import { afterEach, describe, expect, it } from "vitest";
-import { createAuthority, issue, issueMember, memberUri, memberUses } from "../../../src/server/certs/issue.ts";
+import {
+  createAuthority,
+  issue,
+  issueMember,
+  memberUri,
+  memberUses,
+} from "../../../src/server/certs/issue.ts";
 import type { MemberAddress } from "../../../src/server/transport/bootstrap-decision.ts";
 import { encodeHello } from "../../../src/server/transport/hello.ts";
 import { Link } from "../../../src/server/transport/link.ts";
