@@ -8,7 +8,7 @@ import ssl
 import time
 from typing import Callable
 
-from ._classify import Reply, Verdict
+from ._classify import Reply
 from ._errors import HoldfastError
 from ._signals import reraise_if_from_handler
 from ._supplier import Supplier
@@ -36,8 +36,6 @@ class Credentials:
         # The last two accepted tokens, newest first. One node may accept a JWT that another cannot verify.
         self._accepted = "", ""
         self._unverified = "", 0.0  # A JWT whose key a node lacks, and when to try it again.
-        self._unverified_reply: Reply | None = None
-        self._substitute = ""  # The token that last stood in for a newer one.
         self.is_anonymous = False  # If true, no token may be sent.
 
     def prepare(self, timeout: float) -> None:
@@ -49,56 +47,55 @@ class Credentials:
         else:
             self._supplier.refresh("", timeout)
 
-    def current(self, origin: str) -> tuple[ssl.SSLContext | None, str]:
-        """Returns the TLS context, if `origin` needs one, and the token, which may be empty."""
-        loaded = self._loaded
-        _, tls, token = self.load() if loaded is None or time.monotonic() >= self._check_at else loaded
-        if self._supplier is not None:
-            if not self._supplier.token:
-                self._supplier.refresh("", self._timeout)
-            token = self._supplier.token
-        token = self._choose(token)
+    def tls_for(self, origin: str) -> ssl.SSLContext | None:
         if not origin.startswith("https:"):
-            return None, token
+            return None
+        tls = self._current()[1]
         if tls is None:  # Loading the system's CAs is slow, so it waits until they are needed.
             tls = self._system_tls = self._system_tls or ssl.create_default_context()
-        return tls, token
+        return tls
 
-    def _choose(self, newest: str) -> str:
-        """Falls back to the last accepted JWT while a node cannot verify the newest."""
-        unverified, retry_at = self._unverified
-        if newest == self._substitute:
-            self._substitute = ""
-        if newest != unverified or time.monotonic() >= retry_at:
-            return newest
-        substitute = next((each for each in self._accepted if each and each != newest), "")
-        self._substitute = substitute
-        return substitute or newest
+    def authenticate(self, send: Callable[[str], Reply]) -> Reply:
+        """Calls `send` with the token, which may be empty, and again if it is rejected and has changed."""
+        if self._supplier is not None and not self._supplier.token:
+            self._supplier.refresh("", self._timeout)
+        token = self._current()[2] if self._supplier is None else self._supplier.token
+        reply = self._send_or_fall_back(token, send)
+        if not reply.needs_token:
+            return reply
+        if self._supplier is not None and reply.status == 401:
+            self._supplier.refresh(token, self._timeout)
+        fresh = self.load()[2] if self._supplier is None else self._supplier.token
+        return reply if fresh == token else self._send_or_fall_back(fresh, send)
 
-    def record(self, token: str, reply: Reply) -> Reply:
-        """Returns the reply for the caller.
+    def _send_or_fall_back(self, token: str, send: Callable[[str], Reply]) -> Reply:
+        """Falls back to the last accepted JWT while a node cannot verify `token`.
 
-        A 401 for the fallback says nothing about the application's token, so the retryable reply to that
-        token takes its place.
+        The choice is made per request, because nodes accept an expired JWT for renewals but not for acquires.
+        A rejection of the fallback says nothing about `token`, so it is never returned.
         """
-        if reply.status < 300 and reply.headers:
-            if token != self._accepted[0]:
-                self._accepted = token, self._accepted[0]
-        elif reply.status == 401:
-            self._unverified = "", 0.0
-            if token == self._substitute and reply.verdict is Verdict.FINAL and self._unverified_reply:
-                return self._unverified_reply._replace(headers=reply.headers, cluster_id=reply.cluster_id)
-        elif reply.body.get("reason") == "jwt-key":
-            self._unverified_reply = reply
-            self._unverified = token, time.monotonic() + _FALLBACK_SECONDS
+        fallback = next((each for each in self._accepted if each and each != token), "")
+        unverified, retry_at = self._unverified
+        if fallback and token == unverified and time.monotonic() < retry_at:
+            older = self._record(fallback, send(fallback))
+            if not older.needs_token:
+                return older
+            fallback = ""
+        reply = self._record(token, send(token))
+        if reply.body.get("reason") != "jwt-key":
+            return reply
+        self._unverified = token, time.monotonic() + _FALLBACK_SECONDS
+        older = self._record(fallback, send(fallback)) if fallback else reply
+        return reply if older.needs_token else older
+
+    def _record(self, token: str, reply: Reply) -> Reply:
+        if reply.status < 300 and reply.headers and token != self._accepted[0]:
+            self._accepted = token, self._accepted[0]
         return reply
 
-    def has_new_token(self, rejected: str, status: int) -> bool:
-        if self._supplier is None:
-            return self._choose(self.load()[2]) != rejected
-        if status == 401:
-            self._supplier.refresh(rejected, self._timeout)
-        return self._choose(self._supplier.token) != rejected
+    def _current(self) -> tuple[list[int], ssl.SSLContext | None, str]:
+        loaded = self._loaded
+        return self.load() if loaded is None or time.monotonic() >= self._check_at else loaded
 
     def expire(self) -> None:
         """Makes the next request check the files, which may have been replaced since the last check."""

@@ -140,29 +140,26 @@ class Transport:
         self.routes.mark_reachable(origin, reply.term)
         return reply
 
-    def _send(
-        self, pool: Pool, base: str, request: Request, cluster: Cluster, tick: Tick, may_retry: bool = True
-    ) -> Reply:
-        if os.getpid() != self._pid:  # Unlike threads, greenlets survive a fork.
-            raise HoldfastError("closed", "the request belongs to the parent process")
-        tls, token = self.credentials.current(base)
-        headers = {"accept": "application/json", **request.headers}
-        if token and not self.credentials.is_anonymous:
-            headers["holdfast-token"] = token
-        if cluster.id:
-            headers["holdfast-cluster"] = cluster.id
-        try:
-            response = pool.send(
-                base, tls, Request(request.method, request.path, headers, request.body), tick
-            )
-        except ssl.SSLError:
-            self.credentials.expire()
-            raise
-        reply = classify(response, self._identity.cluster.id, has_prefix=base.count("/") > 2)
-        reply = self.credentials.record(token, reply)
-        if may_retry and reply.needs_token and self.credentials.has_new_token(token, reply.status):
-            return self._send(pool, base, request, cluster, tick, may_retry=False)
-        return reply
+    def _send(self, pool: Pool, base: str, request: Request, cluster: Cluster, tick: Tick) -> Reply:
+        def send(token: str) -> Reply:
+            if os.getpid() != self._pid:  # Unlike threads, greenlets survive a fork.
+                raise HoldfastError("closed", "the request belongs to the parent process")
+            tls = self.credentials.tls_for(base)
+            headers = {"accept": "application/json", **request.headers}
+            if token and not self.credentials.is_anonymous:
+                headers["holdfast-token"] = token
+            if cluster.id:
+                headers["holdfast-cluster"] = cluster.id
+            try:
+                response = pool.send(
+                    base, tls, Request(request.method, request.path, headers, request.body), tick
+                )
+            except ssl.SSLError:
+                self.credentials.expire()
+                raise
+            return classify(response, self._identity.cluster.id, has_prefix=base.count("/") > 2)
+
+        return self.credentials.authenticate(send)
 
 
 def _create_permits() -> queue.SimpleQueue[None]:

@@ -26,6 +26,7 @@ def processes(request):
         environment = {**os.environ, "HOLDFAST_ENDPOINTS": ",".join(endpoints), "PYTHONPATH": str(PACKAGE)}
 
         def run(item):
+            assert '__name__ == "__main__"' in item.path.read_text(), "the file does not call its tests"
             command = [sys.executable, "-B", str(item.path), item.name]
             return subprocess.run(
                 command, env=environment, capture_output=True, text=True, timeout=HANG_SECONDS
