@@ -493,9 +493,10 @@ export class Model {
     )
       return "claim-lost";
     if (isNamedHolder(a.session)) {
-      const namedHolds = this.claims.filter(
-        (c) => c.session === s && c.state === "held" && isSharedByNamedHolder(c),
-      );
+      // Of several holds that cover the request, the one that was granted first is reported.
+      const namedHolds = this.claims
+        .filter((c) => c.session === s && c.state === "held" && isSharedByNamedHolder(c))
+        .sort((x, y) => x.fence - y.fence);
       const wanted = partsOf(a);
       const parts = wanted.map((part) => namedHolds.filter((c) => covers(c, [part])));
       const whole = parts[0]?.find((c) => covers(c, wanted));
