@@ -4,11 +4,12 @@
  */
 import { randomUUID } from "node:crypto";
 import { mkdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { totalmem } from "node:os";
 import { dirname, join } from "node:path";
 import { type RunningProcess, startFile } from "../../cli/process.ts";
 import type { Host } from "../hosts.ts";
 import type { ControlPlane } from "./control-plane.ts";
-import { type Container, type DataObject, filesOf, type Pod } from "./objects.ts";
+import { type Container, type DataObject, filesOf, type Pod, type Variable } from "./objects.ts";
 
 /** From the Dockerfile. */
 const imageVariables = {
@@ -101,6 +102,14 @@ export class LocalPod {
       : join(this.#plane.directory, "claims", claim.claimName);
   }
 
+  #valueOf({ name, value, valueFrom }: Variable): string {
+    if (valueFrom === undefined) return value ?? "";
+    if (valueFrom.fieldRef?.fieldPath === "metadata.name") return this.pod.metadata.name;
+    // Without a limit, the kubelet reports the machine's allocatable memory.
+    if (valueFrom.resourceFieldRef?.resource === "limits.memory") return String(totalmem());
+    throw new Error(`cannot resolve ${name} from ${JSON.stringify(valueFrom)}`);
+  }
+
   /**
    * Returns a script that runs its arguments in the container. The hosts share `/` and `/tmp` with this
    * machine, so for volumes there it rewrites the paths in the arguments instead of mounting.
@@ -111,8 +120,8 @@ export class LocalPod {
       ...imageVariables,
     };
     const expand = (text: string): string => text.replace(/\$\((\w+)\)/g, (_, name) => variables[name] ?? "");
-    for (const { name, value = this.pod.metadata.name } of this.#container.env ?? [])
-      variables[name] = expand(value);
+    for (const variable of this.#container.env ?? [])
+      variables[variable.name] = expand(this.#valueOf(variable));
     const rewrites: string[] = [];
     const mounts: string[] = [];
     for (const { name, mountPath, subPathExpr = "" } of this.#container.volumeMounts) {

@@ -1,8 +1,17 @@
 /** The parts of Kubernetes' objects that the tests read. */
 
+export interface Variable {
+  readonly name: string;
+  readonly value?: string;
+  readonly valueFrom?: {
+    readonly fieldRef?: { readonly fieldPath: string };
+    readonly resourceFieldRef?: { readonly resource: string };
+  };
+}
+
 export interface Container {
   readonly command: readonly string[];
-  readonly env?: readonly { readonly name: string; readonly value?: string }[];
+  readonly env?: readonly Variable[];
   readonly volumeMounts: readonly {
     readonly name: string;
     readonly mountPath: string;
