@@ -34,12 +34,9 @@ function roundsAlone(rounds: number): number {
   return 2 * rounds - 1;
 }
 
-/**
- * Returns twice the time that a snapshot of `locks` locks takes under this load. For a million locks, the
- * returned value is more than 30 s.
- */
+/** Returns about twice the time that a snapshot of `locks` locks takes under this load: 50 s for a million. */
 function windowMs(locks: number): number {
-  return 10_000 + Math.ceil(locks / 10_000) * 250;
+  return 10_000 + Math.ceil(locks / 10_000) * 400;
 }
 
 export function millionSteps({ locks, rounds }: MillionPlan): readonly Step[] {
