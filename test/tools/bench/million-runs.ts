@@ -34,7 +34,7 @@ function roundsAlone(rounds: number): number {
   return 2 * rounds - 1;
 }
 
-/** Returns about twice the time that a snapshot of `locks` locks takes under this load: 50 s for a million. */
+/** A window must outlast the snapshot. For a million locks, that takes 23 to 46 s, and the window 50 s. */
 function windowMs(locks: number): number {
   return 10_000 + Math.ceil(locks / 10_000) * 400;
 }
