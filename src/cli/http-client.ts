@@ -1,5 +1,5 @@
 /**
- * The CLI's HTTP client: wraps `typescript/requests.ts` and turns its failures into actionable CLI errors.
+ * The CLI's HTTP client: wraps `routing/requests.ts` and turns its failures into actionable CLI errors.
  */
 
 import { localEndpoints } from "../api/endpoints.ts";

@@ -22,49 +22,49 @@ const twoHolders = /two holders/;
 export const seededBugs: readonly SeededBug[] = [
   {
     name: "ignores `ended` in keepalive responses",
-    file: "lease.js",
+    file: "session/lease.js",
     change: ["const end = lease.ended.find(", "const end = [].find("],
     scenario: "a hold that is revoked",
     failure: twoHolders,
   },
   {
     name: "ignores `revokes` in keepalive responses",
-    file: "lease.js",
+    file: "session/lease.js",
     change: ["return revokes.map(({ claimId, leftMs", "return [].map(({ claimId, leftMs"],
     scenario: "grace period",
     failure: /beyond its deadline/,
   },
   {
     name: "treats 410 as a successful renewal",
-    file: "lease.js",
+    file: "session/lease.js",
     change: ['phase: "lost", isRenewing: false', "validUntilMs: 1e9, renewAtMs: 1e9, isRenewing: false"],
     scenario: "session is killed",
     failure: twoHolders,
   },
   {
     name: "ignores `maxHoldLeftMs`",
-    file: "hold.js",
+    file: "acquire/hold.js",
     change: ["sentAtMs + maxHoldLeftMs", "Infinity"],
     scenario: "maximum hold time",
     failure: /beyond its deadline/,
   },
   {
     name: "does not count the time during which it was paused",
-    file: "elapsed.js",
+    file: "transport/elapsed.js",
     change: ["baseElapsedMs + stepMs", "baseElapsedMs + Math.min(stepMs, 1_500)"],
     scenario: "right after a pause",
     failure: twoHolders,
   },
   {
     name: "counts its lease from the response",
-    file: "lease.js",
+    file: "session/lease.js",
     change: ["attemptSinceMs + grant.leaseMs", "nowMs + grant.leaseMs"],
     scenario: "from when it sent",
     failure: twoHolders,
   },
   {
     name: "measures time on the wall clock alone",
-    file: "elapsed.js",
+    file: "transport/elapsed.js",
     change: [
       "const { base, baseElapsedMs } = before;",
       "return { ...before, elapsedMs: sample.wallMs - before.base.wallMs };",
@@ -74,7 +74,7 @@ export const seededBugs: readonly SeededBug[] = [
   },
   {
     name: "retries an acquire with a new claim ID",
-    file: "requests.js",
+    file: "routing/requests.js",
     change: [
       "const endpoints = addresses.recheck();",
       'const endpoints = addresses.recheck(); if (request.body?.claimId) request.body.claimId += "0";',
@@ -84,7 +84,7 @@ export const seededBugs: readonly SeededBug[] = [
   },
   {
     name: "does not release a cancelled claim",
-    file: "claim-attempt.js",
+    file: "acquire/claim-attempt.js",
     change: ["async #giveUp() {", "async #giveUp() { return;"],
     scenario: "ghost grant",
     failure: /the ghost grant/,
@@ -102,7 +102,7 @@ export const seededBugs: readonly SeededBug[] = [
   },
   {
     name: "does not compare the endpoints' cluster IDs",
-    file: "cluster-id-check.js",
+    file: "routing/cluster-id-check.js",
     change: ["endpoints.length < 2", "true"],
     scenario: "two clusters",
     failure: /waiting for the rejection/,
@@ -110,7 +110,7 @@ export const seededBugs: readonly SeededBug[] = [
   },
   {
     name: "mistakes a proxy's response for a node's",
-    file: "attempt.js",
+    file: "transport/classify.js",
     change: ['headers["holdfast-node"]?.toString()', '"node"'],
     scenario: "a proxy responds",
     failure: /the client failed: lost/,
@@ -118,7 +118,7 @@ export const seededBugs: readonly SeededBug[] = [
   },
   {
     name: "does not learn the cluster ID",
-    file: "addresses.js",
+    file: "routing/addresses.js",
     change: ["cluster.id ??= result.clusterId;", ""],
     scenario: "another cluster at an advertised address",
     failure: /but no session does|expected undefined to be 'other'/,
@@ -126,14 +126,14 @@ export const seededBugs: readonly SeededBug[] = [
   },
   {
     name: "closes its session under running callbacks",
-    file: "holdfast.js",
+    file: "holds.js",
     change: ["call.isRunning = true;", ""],
     scenario: "signals its running functions",
     failure: twoHolders,
   },
   {
     name: "abandons a keepalive after 5 s",
-    file: "keepalive.js",
+    file: "session/keepalive.js",
     change: ['attemptMs: "all"', "attemptMs: 5_000"],
     scenario: "a third of its TTL",
     failure: /a slow response counted as lost/,
@@ -141,7 +141,7 @@ export const seededBugs: readonly SeededBug[] = [
   },
   {
     name: "relies on its renewal thread to report the deadline",
-    file: "thread-keeper.js",
+    file: "session/thread-keeper.js",
     change: ["nextEndMs(lease) - lease.nowMs", "1e9"],
     scenario: "internal failure",
     failure: /waiting for the event "lost"/,

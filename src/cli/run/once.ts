@@ -1,6 +1,6 @@
 /**
  * `--once KEY` and `--newer N`: the guard lock that serializes jobs under one hold, and the related messages.
- * The protocol is in `typescript/jobs.ts`.
+ * The protocol is in `protocol/jobs.ts`.
  */
 import { guardNameOf } from "../../api/names.ts";
 import type { HeldClaimView } from "../../api/types.ts";

@@ -435,7 +435,7 @@ class Supervision {
 
 /**
  * Measures wall clock jumps. The monotonic clock stops while the host is suspended, so a lease's age is the
- * larger of the elapsed monotonic and wall clock times (`typescript/elapsed.ts`). A forward jump therefore
+ * larger of the elapsed monotonic and wall clock times (`transport/elapsed.ts`). A forward jump therefore
  * looks like a suspend, and only the cluster knows whether the session is still live.
  */
 export function watchJumps(clock: ClientSession["clock"]) {

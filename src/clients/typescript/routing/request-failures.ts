@@ -1,0 +1,126 @@
+/**
+ * Tracks the failed attempts of one request. Decides whether another attempt could succeed, and which failure
+ * to report if all attempts fail.
+ */
+import type { AttemptFailure } from "../transport/classify.ts";
+
+/** No node returned a definitive response. `message` gives the reason as a sentence fragment. */
+export class NoResponse extends Error {
+  override readonly name = "NoResponse";
+  readonly failure: AttemptFailure;
+  /** The origins of the nodes that were tried, sorted. */
+  readonly tried: readonly string[];
+  /** True if a node may have executed the request. If false, the request had no effect and never will. */
+  readonly isInDoubt: boolean;
+  /** True if a node queued the request and then failed, and no other node responded afterwards. */
+  readonly wasQueued: boolean;
+
+  constructor(
+    failure: AttemptFailure,
+    tried: readonly string[],
+    known: Pick<NoResponse, "isInDoubt" | "wasQueued">,
+  ) {
+    super(failure.text);
+    this.failure = failure;
+    this.tried = tried;
+    this.isInDoubt = known.isInDoubt;
+    this.wasQueued = known.wasQueued;
+  }
+}
+
+/** Formats the reason for the failure as the first part of a user-facing message. */
+export function formatNoResponse({ failure, tried }: NoResponse): string {
+  const { kind, text, code, via } = failure;
+  if (kind === "foreign" || code === "tls-required") return text;
+  if (kind === "responded") return `the cluster is currently unavailable: ${text} Tried: ${tried.join(", ")}`;
+  if (kind === "untrusted") return `no request was sent: ${text}`;
+  if (via !== undefined) return `the leader is unreachable from this client: ${text}`;
+  return `no node is responding (${text}); tried: ${tried.join(", ")}`;
+}
+
+/** Error codes that guarantee that the request had no effect. */
+const noEffectCodes: ReadonlySet<unknown> = new Set([
+  "no-leader",
+  "overloaded",
+  "request-timeout",
+  "shutting-down",
+  "tls-required",
+]);
+
+export class RequestFailures {
+  count = 0;
+  /** True once a node has responded or accepted a connection, which shows that the cluster is running. */
+  isAnyReached = false;
+  /** True if a node queued the request and then failed. */
+  wasQueued = false;
+  #isInDoubt = false;
+  /** Origins that would fail the same way on every retry. */
+  readonly #permanentlyFailed = new Set<string>();
+  /** The last failure of each kind. */
+  readonly #last: Partial<Record<"response" | "unreachedLeader" | "permanent" | "complete", AttemptFailure>> =
+    {};
+
+  /**
+   * Records a failure. `isCutShort` is true if the attempt had a shorter timeout than usual. `isFallingBack`
+   * is true if the endpoint's turn continues with proxying. `hasResponded` is true if any node has ever responded to this client.
+   */
+  add(
+    origin: string,
+    failure: AttemptFailure,
+    {
+      isCutShort,
+      isFallingBack,
+      hasResponded,
+    }: Readonly<Record<"isCutShort" | "isFallingBack" | "hasResponded", boolean>>,
+  ): void {
+    const { kind } = failure;
+    const last = this.#last;
+    if (!isFallingBack) this.count++;
+    this.#isInDoubt ||= mayHaveHappened(failure, hasResponded);
+    if (failure.via !== undefined) last.unreachedLeader = failure;
+    // Keep a member's response in preference to one from a node that is still waiting to join, because that
+    // node knows nothing about the cluster.
+    if (kind === "responded" && (last.response?.isOutside !== false || failure.isOutside !== true))
+      last.response = failure;
+    // An attempt that was cut short by the request deadline is less informative than the previous attempt.
+    // So is a refused connection after a proxy's response: the proxy may be the only route to the nodes.
+    const isBehindProxy = kind === "refused" && last.complete?.kind === "foreign";
+    if ((kind !== "late" || !isCutShort) && !isBehindProxy) last.complete = failure;
+    // Before the first response, a TLS error or a foreign response probably means that the CA or the address
+    // is wrong. Once a node has responded, the cause may be certificate rotation or a proxy's own failure.
+    if (failure.isPermanent === true || ((kind === "foreign" || kind === "untrusted") && !hasResponded)) {
+      this.#permanentlyFailed.add(origin);
+      last.permanent = failure;
+    } else if (kind !== "refused") this.isAnyReached = true;
+  }
+
+  haveAllFailedPermanently(endpoints: readonly string[]): boolean {
+    return endpoints.every((origin) => this.#permanentlyFailed.has(origin));
+  }
+
+  /** Returns the most informative failure. A node's response is preferred to a connection error. */
+  mostInformative(): AttemptFailure | undefined {
+    const { response, unreachedLeader, permanent, complete } = this.#last;
+    return response ?? unreachedLeader ?? (this.isAnyReached ? undefined : permanent) ?? complete;
+  }
+
+  toError(failure: AttemptFailure, tried: Iterable<string>): NoResponse {
+    return new NoResponse(failure, [...tried].sort(), {
+      isInDoubt: this.#isInDoubt,
+      wasQueued: this.wasQueued,
+    });
+  }
+}
+
+/** Returns false if no node received the request, or if the response guarantees that it had no effect. */
+function mayHaveHappened(
+  { kind, code, status = 0, isUnsent }: AttemptFailure,
+  hasResponded: boolean,
+): boolean {
+  if (isUnsent === true) return false;
+  // A proxy that returns its own error may still have forwarded the request to a node.
+  const isGateway = kind === "foreign" && (hasResponded || status >= 500);
+  return (
+    kind === "late" || kind === "broken" || isGateway || (kind === "responded" && !noEffectCodes.has(code))
+  );
+}

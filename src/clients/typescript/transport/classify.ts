@@ -1,0 +1,172 @@
+/** Classifies what one endpoint returned: a node's response, a redirect, or a failure. Does no I/O. */
+import { clusterHeader } from "../../../api/frames.ts";
+import { type ApiResponse, parseObject, parseProblem } from "../values/responses.ts";
+import type { ClientHttpResponse, HttpFailure } from "./http-types.ts";
+
+export type Attempt = Responder &
+  (
+    | {
+        readonly kind: "response";
+        readonly response: ApiResponse;
+        /** The Raft term of the node, or NaN if the response does not report it. */
+        readonly term: number;
+        /** True if the node rejected the token, so the request had no effect. */
+        readonly needsToken: boolean;
+      }
+    /** 307: another node is the leader, and the request had no effect. */
+    | { readonly kind: "redirect"; readonly origin: string }
+    | { readonly kind: "failure"; readonly failure: AttemptFailure }
+  );
+
+interface Responder {
+  /** The ID of the node that responded, which may be empty on a WebSocket. Undefined if no node did. */
+  readonly node?: string | undefined;
+  /** The ID of that node's cluster. Nodes before 0.5.0 do not report it. */
+  readonly clusterId?: string | undefined;
+}
+
+/** The failure code for a node of another cluster. */
+export const otherClusterCode = "wrong-cluster";
+
+/** Why an attempt did not get a definitive response. Another attempt may follow. */
+export interface AttemptFailure {
+  /**
+   * - `refused`: the connection was refused, or the host name did not resolve.
+   * - `late`: the attempt timed out.
+   * - `broken`: the connection failed.
+   * - `untrusted`: certificate verification failed.
+   * - `responded`: a node or proxy returned a transient error, such as 503.
+   * - `foreign`: the endpoint is not a node of this cluster.
+   */
+  readonly kind: "refused" | "late" | "broken" | "untrusted" | "responded" | "foreign";
+  readonly text: string;
+  /** The response's error code. */
+  readonly code: string | undefined;
+  readonly retryAfterMs: number | undefined;
+  /** The HTTP status of a response that did not come from a node. */
+  readonly status?: number;
+  /** True if the request definitely did not reach any node. */
+  readonly isUnsent?: boolean;
+  /** The node that redirected the request to this endpoint. */
+  readonly via?: string;
+  /**
+   * True if the node has not joined the cluster yet: it is waiting to be added or still loading its data.
+   * Such a node knows nothing about the cluster.
+   */
+  readonly isOutside?: boolean;
+  /** True if the endpoint responded to a TLS handshake with something else. */
+  readonly lacksTls?: boolean;
+  /** True if every retry at this endpoint would fail the same way. */
+  readonly isPermanent?: boolean;
+}
+
+/**
+ * HTTP status codes for transient errors that are unrelated to the request's content. 502 and 504 come from a
+ * proxy in front of a node.
+ */
+const transientStatuses: ReadonlySet<number> = new Set([408, 502, 503, 504]);
+
+/**
+ * Decides what a response means for routing, whether it is an HTTP response, a rejected upgrade or a frame.
+ * `expectedId` is the ID of the client's cluster, if known.
+ */
+export function classify(origin: string, received: ClientHttpResponse, expectedId?: string): Attempt {
+  const { status, headers } = received;
+  const { location } = headers;
+  const node = headers["holdfast-node"]?.toString();
+  const clusterId = node === undefined ? undefined : headers[clusterHeader]?.toString();
+  const fail = (failure: Pick<AttemptFailure, "kind" | "text"> & Partial<AttemptFailure>): Attempt => ({
+    kind: "failure",
+    failure: { code: undefined, retryAfterMs: retryAfterMsIn(received), ...failure },
+    node,
+    clusterId,
+  });
+  if (clusterId !== undefined && (clusterId !== (expectedId ?? clusterId) || status === 421)) {
+    const text = `${origin} belongs to another cluster, ${clusterId}`;
+    return fail({ kind: "foreign", text, code: otherClusterCode, isUnsent: true });
+  }
+  // A gateway's redirect, such as from http to https, is followed too. It decides nothing about the request.
+  if (status === 307 && typeof location === "string")
+    return { kind: "redirect", origin: new URL(location, origin).origin, node, clusterId };
+  // Only a node's body is read. A proxy's JSON must not be mistaken for a result or an error code.
+  const body = node === undefined ? undefined : (received.body ?? parseObject(received.text));
+  const { detail, code, retryAfterMs, reason } = parseProblem(body);
+  // `tls-required` is also unrelated to the request's content: the node now requires TLS, and another of the
+  // client's endpoints may use https.
+  if (transientStatuses.has(status) || code === "tls-required")
+    return fail({
+      kind: "responded",
+      text: typeof detail === "string" ? detail : `${origin} responded with status ${status}`,
+      code: typeof code === "string" ? code : undefined,
+      ...(typeof retryAfterMs === "number" && { retryAfterMs }),
+      isOutside: reason === "not-started",
+      isPermanent: code === "tls-required",
+    });
+  if (body === undefined) {
+    const text = `${origin} responded with status ${status}, but is not a Holdfast node`;
+    return fail({ kind: "foreign", text, status });
+  }
+  const [response, term] = [toApiResponse(received, body), Number(headers["holdfast-term"])];
+  return { kind: "response", response, term, needsToken: status === 401, node, clusterId };
+}
+
+function retryAfterMsIn({ headers }: ClientHttpResponse): number | undefined {
+  const seconds = Number(headers["retry-after"] ?? Number.NaN);
+  return seconds >= 0 ? seconds * 1000 : undefined;
+}
+
+/**
+ * Converts an HTTP response. If the body is already parsed, reuses the response object. Copying the object
+ * would evaluate its lazy `text` getter.
+ */
+function toApiResponse(received: ClientHttpResponse, body: ApiResponse["body"]): ApiResponse {
+  return received.body === undefined
+    ? { status: received.status, text: received.text, body }
+    : (received as ApiResponse);
+}
+
+export function failureFromError(origin: string, error: HttpFailure, isLate: boolean): AttemptFailure {
+  const { code = "", message, isSent = true } = error;
+  const none = { code: undefined, retryAfterMs: undefined, isUnsent: !isSent };
+  if (isLate) return { kind: "late", text: `${origin} did not respond in time`, ...none };
+  if (code === "ECONNREFUSED") return { kind: "refused", text: "connection refused", ...none };
+  if (code === "ENOTFOUND" || code === "EAI_AGAIN") {
+    return { kind: "refused", text: `cannot resolve ${new URL(origin).hostname}`, ...none };
+  }
+  // The response does not begin with an HTTP status line, so the endpoint is not a node. Any other parse
+  // error may be caused by a corrupted response from a node.
+  if (code === "HPE_INVALID_CONSTANT")
+    return { kind: "foreign", text: `${origin} does not speak HTTP`, ...none, isUnsent: true };
+  const kind = untrustedCodes.has(code) || code === "ERR_TLS_CERT_ALTNAME_INVALID" ? "untrusted" : "broken";
+  return {
+    kind,
+    text: formatConnectionError(origin, code, message),
+    ...none,
+    ...(lacksTls(message) && { lacksTls: true }),
+  };
+}
+
+function lacksTls(message: string): boolean {
+  return /wrong version number|packet length too long/.test(message);
+}
+
+const untrustedCodes: ReadonlySet<string> = new Set([
+  "DEPTH_ZERO_SELF_SIGNED_CERT",
+  "SELF_SIGNED_CERT_IN_CHAIN",
+  "UNABLE_TO_GET_ISSUER_CERT",
+  "UNABLE_TO_GET_ISSUER_CERT_LOCALLY",
+  "UNABLE_TO_VERIFY_LEAF_SIGNATURE",
+]);
+
+/** Formats a connection error as a one-line, user-facing message. */
+function formatConnectionError(origin: string, code: string, message: string): string {
+  if (untrustedCodes.has(code))
+    return `the certificate of ${origin} is not trusted (${code}): set HOLDFAST_CA to the cluster's ca.crt, or write http:// if the cluster allows plain connections`;
+  if (code === "ERR_TLS_CERT_ALTNAME_INVALID")
+    return `the certificate of ${origin} does not match its host name (valid for ${message.replace(/^.*altnames: /, "").replace(/\s+/g, " ")}): use the node's address from the cluster file`;
+  if (lacksTls(message)) return `${origin} does not use TLS: use http:// instead of https://`;
+  if (message === "socket hang up")
+    return `${origin} closed the connection without responding: check that this is not the node's \`peer\` port`;
+  if (code.startsWith("HPE_")) return `${origin} sent an invalid HTTP response: ${message}`;
+  return message.replace(/\s+/g, " ").trim();
+}
