@@ -6,7 +6,7 @@ const values: { readonly [Fact in keyof AttemptFacts]: readonly AttemptFacts[Fac
   commandCode: [0, 3],
   cause: [undefined, "max-hold", "revoked", "lost"],
   stopSignal: [undefined, "SIGTERM"],
-  kind: ["command", "job", "term"],
+  kind: ["command", "once", "term"],
   isUnrecorded: [false, true],
   wasUnprotected: [false, true],
 };
@@ -18,7 +18,7 @@ const table: readonly (readonly [Partial<AttemptFacts>, string])[] = [
   [{ cause: "revoked" }, "terminated revoked 90"],
   [{ cause: "max-hold" }, "terminated max-hold 91"],
   [{ stopSignal: "SIGTERM", commandCode: 3 }, "terminated signal 3"],
-  [{ stopSignal: "SIGTERM", kind: "job" }, "terminated signal 143"],
+  [{ stopSignal: "SIGTERM", kind: "once" }, "terminated signal 143"],
   [{ stopSignal: "SIGTERM", kind: "command" }, "terminated signal 0"],
   [{ commandCode: 3 }, "failed 3"],
   [{ isUnrecorded: true }, "failed 69"],

@@ -58,7 +58,7 @@ export const seededBugs: readonly SeededBug[] = [
   {
     name: "counts its lease from the response",
     file: "session/lease.js",
-    change: ["attemptSinceMs + grant.leaseMs", "nowMs + grant.leaseMs"],
+    change: ["renewingSinceMs + grant.leaseMs", "nowMs + grant.leaseMs"],
     scenario: "from when it sent",
     failure: twoHolders,
   },
@@ -84,7 +84,7 @@ export const seededBugs: readonly SeededBug[] = [
   },
   {
     name: "does not release a cancelled claim",
-    file: "acquire/claim-attempt.js",
+    file: "acquire/pending-claim.js",
     change: ["async #giveUp() {", "async #giveUp() { return;"],
     scenario: "ghost grant",
     failure: /the ghost grant/,
@@ -134,7 +134,7 @@ export const seededBugs: readonly SeededBug[] = [
   {
     name: "abandons a keepalive after 5 s",
     file: "session/keepalive.js",
-    change: ['attemptMs: "all"', "attemptMs: 5_000"],
+    change: ['perTryMs: "all"', "perTryMs: 5_000"],
     scenario: "a third of its TTL",
     failure: /a slow response counted as lost/,
     hangs: true,

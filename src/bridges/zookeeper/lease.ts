@@ -21,7 +21,7 @@ const ttlShare = 7 / 6;
 const renewAfterShare = 1 / 6;
 const respondUntilShare = 2 / 5;
 /** Short enough to try another node before the client gives up. */
-const attemptMs = 2_000;
+const perTryMs = 2_000;
 const passwordBytes = 16;
 
 export class Lease {
@@ -97,7 +97,7 @@ export class Lease {
   }
 
   request(request: ApiRequest): Promise<ApiResponse> {
-    return this.#requests.request({ ...request, sessionId: this.#id, attemptMs });
+    return this.#requests.request({ ...request, sessionId: this.#id, perTryMs });
   }
 
   #renew(): Promise<void> {

@@ -6,7 +6,7 @@
 import type { ResourceView } from "../../api/types.ts";
 import { shellQuote } from "../../base/shell-quote.ts";
 import { type ClientSession, endClaim } from "../../clients/typescript/cli-claims.ts";
-import { ownerOf, untilAborted } from "../../clients/typescript/cli-requests.ts";
+import { namedOwnerId, untilAborted } from "../../clients/typescript/cli-requests.ts";
 import { isOnlyPermits, wantedName } from "../../clients/typescript/cli-values.ts";
 import { apiFailure } from "../api-failure.ts";
 import { ClaimFile } from "../claim-file.ts";
@@ -58,7 +58,7 @@ export async function acquire({ operands, options, output }: Online<AcquireOptio
       latest: options.latest,
       // Set no owner for permits, so that they belong to the named holder as a whole and are shared by all of
       // its commands.
-      owner: holder === undefined || isOnlyPermits(wanted) ? undefined : ownerOf(holder),
+      owner: holder === undefined || isOnlyPermits(wanted) ? undefined : namedOwnerId(holder),
       signal,
       beforeRequest: (claimId) => file?.write({ ...ids, claimId, endpoints: client.endpoints }),
       waiting: onFirst((waiting) => {

@@ -31,7 +31,7 @@ export async function snapshot({ options, output }: Online): Promise<void> {
     method: "POST",
     path: "/v1/cluster:snapshot",
     body: {},
-    attemptMs: snapshotTimeoutMs,
+    perTryMs: snapshotTimeoutMs,
   } as const;
   const response = mustSucceed<SnapshotView>(await client.request(request));
   const { node, index, bytes } = response.body;

@@ -254,7 +254,7 @@ function createRequester({ options }: HookInvocation, limitMs: number): Requeste
   const client = connect(options, undefined, { refusedRounds: 1 });
   const timeoutMs = options.hasExplicitTimeout === true ? options.timeout : limitMs;
   const send = (request: ApiRequest): Promise<ApiResponse> =>
-    client.request({ ...request, attemptMs: timeoutMs / 2, timeoutMs });
+    client.request({ ...request, perTryMs: timeoutMs / 2, timeoutMs });
   return { send, timeoutMs };
 }
 

@@ -14,7 +14,7 @@ import { Acquisition, type RunParts } from "../run/acquisition.ts";
 import { checkCommand, isOnTerminal, startChild } from "../run/child.ts";
 import { finish, reportKept } from "../run/finish.ts";
 import { monitoringEnvironment, startAttempt } from "../run/monitoring.ts";
-import { isDue, jobHoldOf } from "../run/once.ts";
+import { isDue, noteHoldOf } from "../run/once.ts";
 import { exitCodeBeforeStart, planRun, type RunOptions, type RunPlan } from "../run/plan.ts";
 import { ReleaseWatch } from "../run/release-watch.ts";
 import { createRunReport } from "../run/report.ts";
@@ -154,8 +154,8 @@ class Run {
     const { client, plan, report } = this.#parts;
     if (plan.once === undefined) return true;
     const request: HttpClient["request"] = (apiRequest) => client.request({ ...apiRequest, signal });
-    const hold = jobHoldOf(session, held.hold);
-    return isDue({ request, report, hold, job: plan.once, isShared: guard !== undefined });
+    const hold = noteHoldOf(session, held.hold);
+    return isDue({ request, report, hold, marker: plan.once, isShared: guard !== undefined });
   }
 
   async #runCommand(acquired: Acquired, stopped: AbortSignal): Promise<number> {

@@ -8,7 +8,7 @@ import { shellQuote } from "../../base/shell-quote.ts";
 import {
   type ClientSession,
   type JobReport,
-  recordJob,
+  recordOnce,
   releaseWithReport,
 } from "../../clients/typescript/cli-claims.ts";
 import { sleep } from "../../clients/typescript/cli-requests.ts";
@@ -18,7 +18,7 @@ import { age, formatNoteLine } from "../messages.ts";
 import { enclosingHolder, type RunParts } from "./acquisition.ts";
 import { closeUnlessBorrowed } from "./borrowers.ts";
 import { sendReport } from "./monitoring.ts";
-import { jobHoldOf } from "./once.ts";
+import { noteHoldOf } from "./once.ts";
 import { type AttemptFacts, outcomeOf } from "./outcome.ts";
 import { childExitCode } from "./plan.ts";
 import type { ReleaseWatch } from "./release-watch.ts";
@@ -76,7 +76,7 @@ function factsOf({ plan, child, cause, signals }: Ending): AttemptFacts {
     commandCode: child === undefined ? exitCodes.fault : childExitCode(child),
     cause: reason === "max-hold" || reason === "revoked" ? reason : cause?.kind,
     stopSignal: signals.lastStopSignal(),
-    kind: plan.isElection ? "term" : plan.once === undefined ? "command" : "job",
+    kind: plan.isElection ? "term" : plan.once === undefined ? "command" : "once",
     isUnrecorded: false,
     wasUnprotected: false,
   };
@@ -120,7 +120,7 @@ async function recordIfDone(ending: Ending, facts: AttemptFacts): Promise<Attemp
   }
   if (outcome !== "succeeded") return facts;
   const written = await retryUntilDecided(session, stopped, (limits) =>
-    recordJob((apiRequest) => client.request({ ...apiRequest, ...limits }), jobHoldOf(session, hold), once),
+    recordOnce((apiRequest) => client.request({ ...apiRequest, ...limits }), noteHoldOf(session, hold), once),
   );
   if (written.kind === "done") return facts;
   if (written.kind === "lost") return reportUnprotected(ending, facts, written.detail);

@@ -1,6 +1,6 @@
 /**
  * `--once KEY` and `--newer N`: the guard lock that serializes jobs under one hold, and the related messages.
- * The protocol is in `protocol/jobs.ts`.
+ * The protocol is in `protocol/once-keys.ts`.
  */
 import { guardNameOf } from "../../api/names.ts";
 import type { HeldClaimView } from "../../api/types.ts";
@@ -8,10 +8,10 @@ import { printable } from "../../base/printable.ts";
 import { shellQuote } from "../../base/shell-quote.ts";
 import {
   type ClientSession,
-  checkJob,
+  checkOnce,
   type Hold,
-  type Job,
-  type JobHold,
+  type NoteHold,
+  type OnceMarker,
 } from "../../clients/typescript/cli-claims.ts";
 import { apiFailure } from "../api-failure.ts";
 import { CliError, exitCodes } from "../exit-codes.ts";
@@ -38,21 +38,21 @@ export function freeGuardOf(lock: string, enclosing: readonly HeldClaimView[]): 
 export async function isDue(check: {
   readonly request: HttpClient["request"];
   readonly report: RunReport;
-  readonly hold: JobHold;
-  readonly job: Job;
+  readonly hold: NoteHold;
+  readonly marker: OnceMarker;
   /**
    * True if other pipeline steps share the hold. One of them may already have completed the job, and skipping
    * a job is more surprising in a pipeline than under cron.
    */
   readonly isShared: boolean;
 }): Promise<boolean> {
-  const { request, report, hold, job, isShared } = check;
+  const { request, report, hold, marker, isShared } = check;
   const { lock } = hold;
-  if (/\$\(|`/.test(job.note)) {
-    const text = `warning: the key ${shellQuote(formatNoteLine(job.note))} looks like an unexpanded command substitution, so it will never change`;
+  if (/\$\(|`/.test(marker.note)) {
+    const text = `warning: the key ${shellQuote(formatNoteLine(marker.note))} looks like an unexpanded command substitution, so it will never change`;
     report.warn("unexpanded", text, { lock });
   }
-  const found = await checkJob(request, hold, job);
+  const found = await checkOnce(request, hold, marker);
   if (found.kind === "due") return true;
   if (found.kind === "rejected") throw notStarted(apiFailure(found.response));
   const { kind, note } = found;
@@ -63,14 +63,14 @@ export async function isDue(check: {
     throw new CliError({ exitCode: exitCodes.usage, code: "invalid", detail });
   }
   if (kind === "superseded") {
-    const detail = `run ${job.note} is older than run ${note}, which has already succeeded\nIf the numbering has restarted, reset it: ${reset}`;
+    const detail = `run ${marker.note} is older than run ${note}, which has already succeeded\nIf the numbering has restarted, reset it: ${reset}`;
     throw new CliError({ exitCode: exitCodes.notAcquired, code: "superseded", detail });
   }
-  const isUsual = note === job.note && job.number === undefined && !isShared;
-  const later = note === job.note || note === "" ? "" : ` (the note is now ${formatNoteLine(note)})`;
+  const isUsual = note === marker.note && marker.number === undefined && !isShared;
+  const later = note === marker.note || note === "" ? "" : ` (the note is now ${formatNoteLine(note)})`;
   (isUsual ? report.hint : report.warn)(
     "skipped",
-    `skipped: ${formatNoteLine(job.note)} is already done${later}`,
+    `skipped: ${formatNoteLine(marker.note)} is already done${later}`,
     {
       lock,
       note,
@@ -86,9 +86,9 @@ function notStarted(error: CliError): CliError {
   return new CliError({ ...failure, detail: `${failure.detail}\n${why}` }, error);
 }
 
-export function jobHoldOf(
+export function noteHoldOf(
   { id: sessionId }: ClientSession,
   { claimId, revision: seen, names }: Hold,
-): JobHold {
+): NoteHold {
   return { sessionId, claimId, lock: names[0] ?? "", seen };
 }

@@ -13,8 +13,8 @@ export interface AttemptFacts {
   readonly cause: "max-hold" | "revoked" | "lost" | undefined;
   /** The signal by which someone asked the run to stop. A HUP that the command survived is none. */
   readonly stopSignal: NodeJS.Signals | undefined;
-  /** A `job` has `--once` or `--newer`. A leader's `term` is expected to end by a signal. */
-  readonly kind: "command" | "job" | "term";
+  /** `once` stands for `--once` or `--newer`. A leader's `term` is expected to end by a signal. */
+  readonly kind: "command" | "once" | "term";
   /** True if no node confirmed the record of a job that had succeeded. */
   readonly isUnrecorded: boolean;
   /** True if the hold turned out to have ended before the command did. */
@@ -40,7 +40,7 @@ export function outcomeOf(facts: AttemptFacts): AttemptResult {
   const isOk = commandCode === exitCodes.ok;
   // Exit code 0 does not prove that the work is complete. Many programs exit with 0 when asked to stop.
   if (stopSignal !== undefined && !(isOk && kind === "term")) {
-    const exitCode = isOk && kind === "job" ? signalExitCode(stopSignal) : commandCode;
+    const exitCode = isOk && kind === "once" ? signalExitCode(stopSignal) : commandCode;
     return { outcome: "terminated", cause: "signal", exitCode };
   }
   if (!isOk) return { outcome: "failed", exitCode: commandCode };

@@ -7,7 +7,7 @@
 import { overdueAfterMsMax, overdueAfterMsMin, utf8Length } from "../../api/names.ts";
 import { unreachable } from "../../base/assert.ts";
 import { shellQuote } from "../../base/shell-quote.ts";
-import type { ClaimStatus, Job } from "../../clients/typescript/cli-claims.ts";
+import type { ClaimStatus, OnceMarker } from "../../clients/typescript/cli-claims.ts";
 import { type RequestedResources, wantedName } from "../../clients/typescript/cli-values.ts";
 import { type CliFailure, exitCodes, usageError } from "../exit-codes.ts";
 import { checkTarget, lockNameOf, noteOf, type TargetOptions, wantedOf } from "../operands.ts";
@@ -59,7 +59,7 @@ export interface RunPlan {
   readonly maxHoldMs: number | undefined;
   readonly minHoldMs: number | undefined;
   readonly metadata: Readonly<Record<string, string>> | undefined;
-  readonly once: Job | undefined;
+  readonly once: OnceMarker | undefined;
   readonly overdueAfterMs: number | undefined;
   readonly leftovers: LeftoverPolicy;
   /** Who gets the signals that the run receives. A lost lock always signals all processes. */
@@ -139,7 +139,7 @@ function overdueAfterOf(options: RunOptions): number | undefined {
 /** Matches the default of the `metadataBytes` setting. */
 const noteBytesMax = 4_096;
 
-function onceOf(options: RunOptions): Job | undefined {
+function onceOf(options: RunOptions): OnceMarker | undefined {
   const { once, newer, shared, permits, slots } = options;
   if (once === undefined && newer === undefined) return undefined;
   const flag = once === undefined ? "--newer" : "--once";

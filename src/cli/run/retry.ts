@@ -19,7 +19,7 @@ export type RetryOutcome =
   /** No node confirmed the request. The claim will end when its session does. */
   | { readonly kind: "undecided"; readonly detail: string; readonly leftMs: number };
 
-/** The limits of one attempt. */
+/** The limits of one try. */
 export interface RetryLimits {
   readonly timeoutMs: number;
   readonly signal: AbortSignal;

@@ -7,7 +7,7 @@
 import { randomBytes } from "node:crypto";
 import type { ClusterView, SessionView } from "../../api/types.ts";
 import type { ClaimStatus, ClientSession } from "../../clients/typescript/cli-claims.ts";
-import { ownerOf } from "../../clients/typescript/cli-requests.ts";
+import { namedOwnerId } from "../../clients/typescript/cli-requests.ts";
 import {
   isOnlyPermits,
   parseProblem,
@@ -92,7 +92,7 @@ function ownerIn({ id, isNamedHolder }: ClientSession, wanted: RequestedResource
   const { HOLDFAST_SESSION, HOLDFAST_OWNER } = process.env;
   const inherited = HOLDFAST_SESSION === id ? HOLDFAST_OWNER : undefined;
   const isNew = isNamedHolder && isOnlyPermits(wanted) && inherited?.startsWith(ownPrefix) !== true;
-  const known = isNew ? undefined : (inherited ?? (name && ownerOf(name)));
+  const known = isNew ? undefined : (inherited ?? (name && namedOwnerId(name)));
   return known ?? newOwner();
 }
 

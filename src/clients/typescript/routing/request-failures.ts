@@ -1,13 +1,13 @@
 /**
- * Tracks the failed attempts of one request. Decides whether another attempt could succeed, and which failure
- * to report if all attempts fail.
+ * Tracks the failed tries of one request. Decides whether another try could succeed, and which failure
+ * to report if all tries fail.
  */
-import type { AttemptFailure } from "../transport/classify.ts";
+import type { TryFailure } from "../transport/classify.ts";
 
 /** No node returned a definitive response. `message` gives the reason as a sentence fragment. */
 export class NoResponse extends Error {
   override readonly name = "NoResponse";
-  readonly failure: AttemptFailure;
+  readonly failure: TryFailure;
   /** The origins of the nodes that were tried, sorted. */
   readonly tried: readonly string[];
   /** True if a node may have executed the request. If false, the request had no effect and never will. */
@@ -16,7 +16,7 @@ export class NoResponse extends Error {
   readonly wasQueued: boolean;
 
   constructor(
-    failure: AttemptFailure,
+    failure: TryFailure,
     tried: readonly string[],
     known: Pick<NoResponse, "isInDoubt" | "wasQueued">,
   ) {
@@ -57,16 +57,15 @@ export class RequestFailures {
   /** Origins that would fail the same way on every retry. */
   readonly #permanentlyFailed = new Set<string>();
   /** The last failure of each kind. */
-  readonly #last: Partial<Record<"response" | "unreachedLeader" | "permanent" | "complete", AttemptFailure>> =
-    {};
+  readonly #last: Partial<Record<"response" | "unreachedLeader" | "permanent" | "complete", TryFailure>> = {};
 
   /**
-   * Records a failure. `isCutShort` is true if the attempt had a shorter timeout than usual. `isFallingBack`
+   * Records a failure. `isCutShort` is true if the try had a shorter timeout than usual. `isFallingBack`
    * is true if the endpoint's turn continues with proxying. `hasResponded` is true if any node has ever responded to this client.
    */
   add(
     origin: string,
-    failure: AttemptFailure,
+    failure: TryFailure,
     {
       isCutShort,
       isFallingBack,
@@ -82,7 +81,7 @@ export class RequestFailures {
     // node knows nothing about the cluster.
     if (kind === "responded" && (last.response?.isOutside !== false || failure.isOutside !== true))
       last.response = failure;
-    // An attempt that was cut short by the request deadline is less informative than the previous attempt.
+    // A try that was cut short by the request deadline is less informative than the previous try.
     // So is a refused connection after a proxy's response: the proxy may be the only route to the nodes.
     const isBehindProxy = kind === "refused" && last.complete?.kind === "foreign";
     if ((kind !== "late" || !isCutShort) && !isBehindProxy) last.complete = failure;
@@ -99,12 +98,12 @@ export class RequestFailures {
   }
 
   /** Returns the most informative failure. A node's response is preferred to a connection error. */
-  mostInformative(): AttemptFailure | undefined {
+  mostInformative(): TryFailure | undefined {
     const { response, unreachedLeader, permanent, complete } = this.#last;
     return response ?? unreachedLeader ?? (this.isAnyReached ? undefined : permanent) ?? complete;
   }
 
-  toError(failure: AttemptFailure, tried: Iterable<string>): NoResponse {
+  toError(failure: TryFailure, tried: Iterable<string>): NoResponse {
     return new NoResponse(failure, [...tried].sort(), {
       isInDoubt: this.#isInDoubt,
       wasQueued: this.wasQueued,
@@ -113,10 +112,7 @@ export class RequestFailures {
 }
 
 /** Returns false if no node received the request, or if the response guarantees that it had no effect. */
-function mayHaveHappened(
-  { kind, code, status = 0, isUnsent }: AttemptFailure,
-  hasResponded: boolean,
-): boolean {
+function mayHaveHappened({ kind, code, status = 0, isUnsent }: TryFailure, hasResponded: boolean): boolean {
   if (isUnsent === true) return false;
   // A proxy that returns its own error may still have forwarded the request to a node.
   const isGateway = kind === "foreign" && (hasResponded || status >= 500);

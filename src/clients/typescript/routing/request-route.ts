@@ -1,17 +1,17 @@
 /**
- * Chooses the node for a request's next attempt: the leader that a redirect points to, a follower that proxies
+ * Chooses the node for a request's next try: the leader that a redirect points to, a follower that proxies
  * to an unreachable leader, or the next endpoint in round-robin order.
  */
 
-import type { Attempt, AttemptFailure } from "../transport/classify.ts";
+import type { TryFailure, TryResult } from "../transport/classify.ts";
 import type { Addresses } from "./addresses.ts";
 
 const redirectsMax = 5;
 
 export class RequestRoute {
-  /** The node that the current attempt is sent to. */
+  /** The node that the current try is sent to. */
   origin: string;
-  /** True if the current attempt should ask a follower to proxy the request. */
+  /** True if the current try should ask a follower to proxy the request. */
   passOn: boolean;
   /** Set for a redirect's target: true if the redirecting node has not yet been asked to proxy. */
   canFallBack: boolean | undefined;
@@ -29,9 +29,9 @@ export class RequestRoute {
 
   /** Follows a redirect, or asks its sender to proxy. Returns a failure if neither is possible. */
   follow(
-    { origin: leader, clusterId }: Extract<Attempt, { readonly kind: "redirect" }>,
+    { origin: leader, clusterId }: Extract<TryResult, { readonly kind: "redirect" }>,
     addresses: Pick<Addresses, "checkTarget">,
-  ): AttemptFailure | undefined {
+  ): TryFailure | undefined {
     const { origin, passOn } = this;
     const isDowngrade = isLessSecure(leader, origin);
     const target = isDowngrade ? "down" : addresses.checkTarget(leader);
@@ -51,8 +51,8 @@ export class RequestRoute {
     return undefined;
   }
 
-  /** Adds the redirect that led to a failed attempt, if any. */
-  explain(failure: AttemptFailure): AttemptFailure {
+  /** Adds the redirect that led to a failed try, if any. */
+  explain(failure: TryFailure): TryFailure {
     const via = this.#redirectedBy.at(-1);
     if (via === undefined || failure.isUnsent !== true) return failure;
     const text = `${via} redirected to the leader at ${this.origin}, which failed: ${failure.text}`;
@@ -102,7 +102,7 @@ export function isLessSecure(to: string, from: string): boolean {
   return from.startsWith("https:") && !to.startsWith("https:");
 }
 
-function downgrade(from: string, to: string): AttemptFailure {
+function downgrade(from: string, to: string): TryFailure {
   const text = `${from} redirected to the leader at ${to}, which does not use TLS: the redirect was not followed`;
   return {
     kind: "foreign",
@@ -114,12 +114,12 @@ function downgrade(from: string, to: string): AttemptFailure {
   };
 }
 
-function noRoute(origin: string, leader: string): AttemptFailure {
+function noRoute(origin: string, leader: string): TryFailure {
   const text = `Neither ${origin} nor this client can reach the leader at ${leader}.`;
   return { kind: "responded", text, code: "no-leader", retryAfterMs: undefined };
 }
 
-function redirectLoop(origin: string): AttemptFailure {
+function redirectLoop(origin: string): TryFailure {
   const text = `redirect loop between ${origin} and other nodes`;
   return { kind: "responded", text, code: "no-leader", retryAfterMs: undefined };
 }

@@ -3,7 +3,7 @@ import { clusterHeader } from "../../../api/frames.ts";
 import { type ApiResponse, parseObject, parseProblem } from "../values/responses.ts";
 import type { ClientHttpResponse, HttpFailure } from "./http-types.ts";
 
-export type Attempt = Responder &
+export type TryResult = Responder &
   (
     | {
         readonly kind: "response";
@@ -15,7 +15,7 @@ export type Attempt = Responder &
       }
     /** 307: another node is the leader, and the request had no effect. */
     | { readonly kind: "redirect"; readonly origin: string }
-    | { readonly kind: "failure"; readonly failure: AttemptFailure }
+    | { readonly kind: "failure"; readonly failure: TryFailure }
   );
 
 interface Responder {
@@ -28,11 +28,11 @@ interface Responder {
 /** The failure code for a node of another cluster. */
 export const otherClusterCode = "wrong-cluster";
 
-/** Why an attempt did not get a definitive response. Another attempt may follow. */
-export interface AttemptFailure {
+/** Why a try did not get a definitive response. Another try may follow. */
+export interface TryFailure {
   /**
    * - `refused`: the connection was refused, or the host name did not resolve.
-   * - `late`: the attempt timed out.
+   * - `late`: the try timed out.
    * - `broken`: the connection failed.
    * - `untrusted`: certificate verification failed.
    * - `responded`: a node or proxy returned a transient error, such as 503.
@@ -70,12 +70,12 @@ const transientStatuses: ReadonlySet<number> = new Set([408, 502, 503, 504]);
  * Decides what a response means for routing, whether it is an HTTP response, a rejected upgrade or a frame.
  * `expectedId` is the ID of the client's cluster, if known.
  */
-export function classify(origin: string, received: ClientHttpResponse, expectedId?: string): Attempt {
+export function classify(origin: string, received: ClientHttpResponse, expectedId?: string): TryResult {
   const { status, headers } = received;
   const { location } = headers;
   const node = headers["holdfast-node"]?.toString();
   const clusterId = node === undefined ? undefined : headers[clusterHeader]?.toString();
-  const fail = (failure: Pick<AttemptFailure, "kind" | "text"> & Partial<AttemptFailure>): Attempt => ({
+  const fail = (failure: Pick<TryFailure, "kind" | "text"> & Partial<TryFailure>): TryResult => ({
     kind: "failure",
     failure: { code: undefined, retryAfterMs: retryAfterMsIn(received), ...failure },
     node,
@@ -125,7 +125,7 @@ function toApiResponse(received: ClientHttpResponse, body: ApiResponse["body"]):
     : (received as ApiResponse);
 }
 
-export function failureFromError(origin: string, error: HttpFailure, isLate: boolean): AttemptFailure {
+export function failureFromError(origin: string, error: HttpFailure, isLate: boolean): TryFailure {
   const { code = "", message, isSent = true } = error;
   const none = { code: undefined, retryAfterMs: undefined, isUnsent: !isSent };
   if (isLate) return { kind: "late", text: `${origin} did not respond in time`, ...none };

@@ -1,7 +1,7 @@
 /**
  * Resolves node host names. A lookup keeps running after its request is aborted, and the next request to that
  * host uses the result. This is needed because each unreachable DNS server adds 5 s to a lookup, more than
- * the per-attempt timeout.
+ * the per-try timeout.
  */
 import dns from "node:dns";
 import type { LookupFunction } from "node:net";

@@ -20,16 +20,16 @@ import { isRunScope } from "./claim-scope.ts";
 import type { Denied } from "./denials.ts";
 import { Hold } from "./hold.ts";
 
-export interface DeniedAttempt {
+export interface DeniedClaim {
   readonly kind: "denied";
   readonly response: Denied;
   /** The claim as it left the queue, if `response` is the rejection that was fetched to explain why. */
   readonly dequeued?: EndedClaimView;
 }
 
-type AttemptResult =
+type ClaimResult =
   | { readonly kind: "acquired"; readonly hold: Hold; readonly claim: HeldClaimView }
-  | DeniedAttempt
+  | DeniedClaim
   | { readonly kind: "session-over" };
 
 /**
@@ -42,7 +42,7 @@ const freshMs = 100;
 const explainedMsMax = 1_000;
 const withdrawalMsMax = 1_000;
 
-export class ClaimAttempt {
+export class PendingClaim {
   readonly #context: AcquireContext;
   readonly #session: ClientSession;
   readonly #request: AcquireRequest;
@@ -68,7 +68,7 @@ export class ClaimAttempt {
   }
 
   /** `waitMs` limits this claim, and `leftMs` the whole call. */
-  async run(waitMs: number, leftMs: number): Promise<AttemptResult> {
+  async run(waitMs: number, leftMs: number): Promise<ClaimResult> {
     const untilMs = this.#session.clock.now() + leftMs;
     const response = await untilCancelled(this.#decide(this.#fields(waitMs), untilMs), this.#request).catch(
       async (error: unknown) => {
@@ -84,7 +84,7 @@ export class ClaimAttempt {
       return { kind: "session-over" };
     }
     if (response.kind === "held") return this.#hold(response.claim);
-    const result: DeniedAttempt = response.kind === "denied" ? response : { kind: "denied", response };
+    const result: DeniedClaim = response.kind === "denied" ? response : { kind: "denied", response };
     this.#session.recordFinal(result.response);
     return result;
   }
@@ -117,7 +117,7 @@ export class ClaimAttempt {
   }
 
   /** Sends the claim and waits for the decision. Returns undefined if the session ends first. */
-  async #decide(fields: ClaimFields, untilMs: number): Promise<ClaimResponse | DeniedAttempt | undefined> {
+  async #decide(fields: ClaimFields, untilMs: number): Promise<ClaimResponse | DeniedClaim | undefined> {
     const { queueing, clock } = this.#context;
     const { onEvent, latest, maxHoldMs } = this.#request;
     const session = this.#session;
@@ -193,7 +193,7 @@ export class ClaimAttempt {
     return status === 423 || (status === 409 && problem.code !== "claim-conflict") ? response : undefined;
   }
 
-  #hold(claim: HeldClaimView): AttemptResult {
+  #hold(claim: HeldClaimView): ClaimResult {
     const session = this.#session;
     const { wanted, onEvent, scope } = this.#request;
     const name = wantedName(wanted);

@@ -1,6 +1,6 @@
 /** Sends a request once, to one node. Redirects and retries are handled in `requests.ts`. */
 import { clusterHeader, passOnHeader, urgentHeader } from "../../../api/frames.ts";
-import { type Attempt, classify, failureFromError } from "../transport/classify.ts";
+import { classify, failureFromError, type TryResult } from "../transport/classify.ts";
 import type { ClientHost } from "../transport/host.ts";
 import type { ClientHttpRequest, Ending, HttpFailure } from "../transport/http-types.ts";
 import type { ApiResponse } from "../values/responses.ts";
@@ -9,7 +9,7 @@ export interface ApiRequest {
   readonly method: "GET" | "POST" | "PUT" | "DELETE";
   /** URL-encoded path, including the query. */
   readonly path: string;
-  /** Sent unchanged in every attempt. */
+  /** Sent unchanged in every try. */
   readonly body?: Readonly<Record<string, unknown>>;
   /** Sent as the `Holdfast-Session` header. */
   readonly sessionId?: string;
@@ -25,8 +25,8 @@ export interface ApiRequest {
   readonly queued?: (() => void) | undefined;
   /** Overrides the client's timeout. */
   readonly timeoutMs?: number;
-  /** Per-attempt timeout. With `all`, an attempt may use the request's whole timeout. */
-  readonly attemptMs?: number | "all";
+  /** Per-try timeout. With `all`, a try may use the request's whole timeout. */
+  readonly perTryMs?: number | "all";
   /**
    * Set for a duplicate of a request that is still in flight. The nth duplicate starts at the nth next node,
    * uses a connection of its own, and asks a follower to proxy it.
@@ -50,7 +50,7 @@ export interface ApiRequest {
 
 export type SendRequest = (request: ApiRequest) => Promise<ApiResponse>;
 
-/** An attempt that takes longer than this counts as slow, and the client starts checking for a failover. */
+/** A try that takes longer than this counts as slow, and the client starts checking for a failover. */
 const slowMs = 250;
 /**
  * Keepalives have a higher threshold for counting as slow, because the leader delays them by up to 250 ms.
@@ -58,30 +58,30 @@ const slowMs = 250;
  */
 const slowKeepAliveMs = 1_000;
 
-export interface AttemptLimits {
+export interface TryLimits {
   readonly timeoutMs: number;
   /** Whether to ask a follower to proxy the request to the leader. Default: false. */
   readonly passOn?: boolean | undefined;
-  /** Called if a node queued the request but the attempt ended before the claim was granted or denied. */
+  /** Called if a node queued the request but the try ended before the claim was granted or denied. */
   readonly onQueued?: (() => void) | undefined;
-  /** The cluster that must respond. Its ID may become known or change during the attempt. Default: any. */
+  /** The cluster that must respond. Its ID may become known or change during the try. Default: any. */
   readonly cluster?: { readonly id: string | undefined };
-  /** Like `slow`, but called when the attempt starts. */
+  /** Like `slow`, but called when the try starts. */
   readonly started?: ((giveUp: () => void) => () => void) | undefined;
   /**
-   * Called when the attempt becomes slow. `giveUp` aborts the attempt. Returns a cleanup function, which is
-   * called when the attempt ends.
+   * Called when the try becomes slow. `giveUp` aborts the try. Returns a cleanup function, which is
+   * called when the try ends.
    */
   readonly slow?: ((giveUp: () => void) => () => void) | undefined;
 }
 
 /** Sends the request to one node. Throws the abort reason if `request.signal` is aborted. */
-export async function attempt(
+export async function tryNode(
   host: ClientHost,
   origin: string,
   request: ApiRequest,
-  { timeoutMs, onQueued, slow, started, cluster, passOn = false }: AttemptLimits,
-): Promise<Attempt> {
+  { timeoutMs, onQueued, slow, started, cluster, passOn = false }: TryLimits,
+): Promise<TryResult> {
   const { signal, pollMs, body } = request;
   const ending: Ending = {};
   const abort = (): void => ending.end?.();
@@ -93,8 +93,8 @@ export async function attempt(
     isLate = true;
     abort();
   };
-  // Start the timeout timer only after the attempt has become slow, because most attempts finish sooner.
-  const slowAfterMs = Math.min(timeoutMs, request.attemptMs === "all" ? slowKeepAliveMs : slowMs);
+  // Start the timeout timer only after the try has become slow, because most tries finish sooner.
+  const slowAfterMs = Math.min(timeoutMs, request.perTryMs === "all" ? slowKeepAliveMs : slowMs);
   let isSlow = false;
   let stopWatching: (() => void) | undefined;
   let cancelTimer = host.after(slowAfterMs, () => {
@@ -104,7 +104,7 @@ export async function attempt(
     stopWatching = slow?.(giveUp);
   });
   const ended = started?.(giveUp);
-  const undecided = (result: Attempt): Attempt => {
+  const undecided = (result: TryResult): TryResult => {
     if (isQueued) onQueued?.();
     return result;
   };
@@ -113,7 +113,7 @@ export async function attempt(
     base: origin,
     ending,
     ...((request.isDirect === true || request.hedge !== undefined) && { isDirect: true }),
-    ...(request.attemptMs === "all" && { isPatient: true }),
+    ...(request.perTryMs === "all" && { isPatient: true }),
     headers: headersOf(request, passOn, cluster?.id),
     ...(body === undefined ? undefined : { body: JSON.stringify(body) }),
     ...(pollMs === undefined

@@ -1,6 +1,6 @@
 /** Reports that a job's attempt has started, and how it ended. Older nodes get what they understand. */
 import type { JobOutcome, TerminationCause } from "../../../base/job-outcomes.ts";
-import type { SendRequest } from "../routing/attempt.ts";
+import type { SendRequest } from "../routing/try.ts";
 import type { ApiResponse } from "../values/responses.ts";
 
 export interface JobReport {

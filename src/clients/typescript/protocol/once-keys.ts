@@ -5,12 +5,12 @@
  */
 import { encodeLockName } from "../../../api/names.ts";
 import type { LockView, NoteReservationView } from "../../../api/types.ts";
-import type { SendRequest } from "../routing/attempt.ts";
+import type { SendRequest } from "../routing/try.ts";
 import type { ApiResponse } from "../values/responses.ts";
 import { problemOf, viewOf } from "../values/responses.ts";
 import { isUnsupported, type NoteRequest, writeNote } from "./notes.ts";
 
-export interface Job {
+export interface OnceMarker {
   /** The note that records the job's success. */
   readonly note: string;
   /**
@@ -21,44 +21,48 @@ export interface Job {
 }
 
 /** The hold under which a job runs. */
-export interface JobHold extends Pick<NoteRequest, "sessionId" | "claimId" | "seen"> {
+export interface NoteHold extends Pick<NoteRequest, "sessionId" | "claimId" | "seen"> {
   readonly lock: string;
 }
 
 /** `note` is the lock's current note. */
-export type JobCheck =
+export type OnceCheck =
   /** The job may run, and space has been reserved to record its success. */
   | { readonly kind: "due" }
   | { readonly kind: "done" | "superseded" | "not-a-number"; readonly note: string }
   | { readonly kind: "rejected"; readonly response: ApiResponse };
 
-export async function checkJob(send: SendRequest, hold: JobHold, job: Job): Promise<JobCheck> {
+export async function checkOnce(send: SendRequest, hold: NoteHold, marker: OnceMarker): Promise<OnceCheck> {
   const { claimId, sessionId, lock } = hold;
-  const isKey = job.number === undefined;
+  const isKey = marker.number === undefined;
   if (!isKey) {
     // Read the note first. A superseded job is then skipped even when no space is left for notes.
     const note = await currentNote(send, lock);
     if (typeof note !== "string") return { kind: "rejected", response: note };
-    const check = compare(job, note);
+    const check = compare(marker, note);
     if (check.kind !== "due") return check;
   }
-  const body = { sessionId, lock, note: job.note, once: isKey };
+  const body = { sessionId, lock, note: marker.note, once: isKey };
   const response = await send({ method: "POST", path: `/v1/claims/${claimId}:reserve-note`, body });
   const reservation = viewOf<NoteReservationView>(response);
   if (reservation === undefined)
     return isUnsupported(response)
-      ? checkWithoutReservation(send, hold, job)
+      ? checkWithoutReservation(send, hold, marker)
       : { kind: "rejected", response };
   if (reservation.done) return { kind: "done", note: reservation.note };
   // Only the cluster can tell a recorded key from a progress note with the same text.
-  return isKey ? { kind: "due" } : compare(job, reservation.note);
+  return isKey ? { kind: "due" } : compare(marker, reservation.note);
 }
 
 /** Before 0.3.0, a cluster records nothing but the note, and cannot reserve space. */
-async function checkWithoutReservation(send: SendRequest, hold: JobHold, job: Job): Promise<JobCheck> {
+async function checkWithoutReservation(
+  send: SendRequest,
+  hold: NoteHold,
+  marker: OnceMarker,
+): Promise<OnceCheck> {
   const note = await currentNote(send, hold.lock);
   if (typeof note !== "string") return { kind: "rejected", response: note };
-  const check = compare(job, note);
+  const check = compare(marker, note);
   if (check.kind !== "due") return check;
   // Rewriting the current note at least verifies that this hold is allowed to write notes.
   const response = await writeNote(send, { ...hold, note });
@@ -69,14 +73,18 @@ async function checkWithoutReservation(send: SendRequest, hold: JobHold, job: Jo
  * Records the job's success. Idempotent, and never lowers a recorded number. Status 200 means that the job
  * was recorded as done.
  */
-export async function recordJob(send: SendRequest, hold: JobHold, job: Job): Promise<ApiResponse> {
-  if (job.number === undefined) return writeNote(send, { ...hold, note: job.note, once: true });
+export async function recordOnce(
+  send: SendRequest,
+  hold: NoteHold,
+  marker: OnceMarker,
+): Promise<ApiResponse> {
+  if (marker.number === undefined) return writeNote(send, { ...hold, note: marker.note, once: true });
   for (;;) {
     const replaces = await currentNote(send, hold.lock);
     if (typeof replaces !== "string") return replaces;
     // A nested job may have recorded a higher number. Rewriting that number still verifies that the lock is
     // held.
-    const note = compare(job, replaces).kind === "superseded" ? replaces : job.note;
+    const note = compare(marker, replaces).kind === "superseded" ? replaces : marker.note;
     const response = await writeNote(send, { ...hold, note, replaces });
     if (problemOf(response).code !== "note-changed") return response;
   }
@@ -92,9 +100,9 @@ async function currentNote(send: SendRequest, lock: string): Promise<string | Ap
   return view === undefined ? response : (view.note ?? "");
 }
 
-function compare(job: Job, note: string): JobCheck {
-  if (note === job.note) return { kind: "done", note };
-  if (job.number === undefined || note === "") return { kind: "due" };
+function compare(marker: OnceMarker, note: string): OnceCheck {
+  if (note === marker.note) return { kind: "done", note };
+  if (marker.number === undefined || note === "") return { kind: "due" };
   if (!/^\d+$/.test(note) || !Number.isSafeInteger(Number(note))) return { kind: "not-a-number", note };
-  return Number(note) < job.number ? { kind: "due" } : { kind: "superseded", note };
+  return Number(note) < marker.number ? { kind: "due" } : { kind: "superseded", note };
 }
