@@ -168,6 +168,18 @@ test("cron recipe: a failed report is retried by the next host", async () => {
   expect(linesOf(join(path, "log"))).toHaveLength(2);
 });
 
+test("cron recipe: work that outlives the report's shell finishes before the run ends", async () => {
+  const path = directory("background", {
+    date: "echo 2027-02-02\n",
+    report: "(sleep 2; echo compressed > backup) > /dev/null 2>&1 &\n",
+  });
+
+  const { code } = await sh(path, "nightly.sh", { PATH: `${path}:${path}/bin:${process.env["PATH"]}` }).ended;
+
+  expect(code).toBe(0);
+  expect(linesOf(join(path, "backup"))).toEqual(["compressed"]);
+});
+
 test("import recipe: an interrupted import resumes from its checkpoint", async () => {
   const path = directory("import", {
     "copy-rows":
