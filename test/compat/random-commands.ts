@@ -19,11 +19,10 @@ const frequent = ["acquire", "acquire", "acquire", "acquire", "acquire", "open-s
  */
 export function randomCommand(commands: Schema, state: LockState, random: Prng): Command {
   const tags = commands.flatMap((variant) => (variant.kind === "object" ? (variant.tag ?? []) : []));
-  // A progress note needs two commands from one holder, a reservation and a write, and holds are rare.
-  const noteTags =
-    recentHold(state) && random.chance(0.5) ? tags.filter((each) => each.endsWith("-note")) : [];
+  // A progress note or a job's run needs two commands from one holder, and holds are rare.
+  const holderTags = recentHold(state) && random.chance(0.5) ? tags.filter(needsHold) : [];
   const others = [...tags.filter((each) => !excluded.includes(each)), ...frequent, ...frequent];
-  const tag = random.pick(noteTags.length > 0 ? noteTags : others);
+  const tag = random.pick(holderTags.length > 0 ? holderTags : others);
   const pools = poolsFor(tag, state, random);
 
   const valueOf = (schema: Schema, field: string): unknown => {
@@ -55,9 +54,26 @@ export function randomCommand(commands: Schema, state: LockState, random: Prng):
   return valueOf(chosen, tag) as Command;
 }
 
-/** Claim IDs are derived from the index of the log entry that created the claim. */
+function needsHold(tag: string): boolean {
+  return tag.endsWith("-note") || tag === "start-job" || tag === "report-job";
+}
+
+function refOf(sessionId: string): string {
+  return `${sessionId}-ref`.padEnd(16, "0").slice(0, 16);
+}
+
+/** A claim's ID has the index of the entry that created it. Only the second form can be acknowledged. */
+function claimIdsAt(index: number, sessionId: string): readonly string[] {
+  return [`r${index}`, `${refOf(sessionId)}_${index}`];
+}
+
+function recentIndexes({ revision }: LockState): readonly number[] {
+  return Array.from({ length: Math.min(25, revision) }, (_, age) => revision - age);
+}
+
 function recentClaims(state: LockState): readonly Claim[] {
-  return Array.from({ length: 25 }, (_, age) => state.claims.get(`r${state.revision - age}`) ?? []).flat();
+  const ids = recentIndexes(state).flatMap((index) => sessionIds.flatMap((id) => claimIdsAt(index, id)));
+  return [...new Set(ids)].flatMap((id) => state.claims.get(id) ?? []);
 }
 
 function recentHold(state: LockState): Claim | undefined {
@@ -70,7 +86,7 @@ function poolsFor(
   { pick, chance }: Prng,
 ): Readonly<Record<string, readonly unknown[]>> {
   const claims = recentClaims(state);
-  const hold = tag.endsWith("-note") ? recentHold(state) : undefined;
+  const hold = needsHold(tag) ? recentHold(state) : undefined;
   const claim = hold ?? (claims.length > 0 ? pick(claims) : undefined);
   const isAboutClaim = claim !== undefined && tag !== "open-session" && chance(tag === "acquire" ? 0.3 : 0.9);
   const sessionId = isAboutClaim ? claim.session.id : pick(sessionIds);
@@ -82,9 +98,10 @@ function poolsFor(
   return {
     wallMs: [1_700_000_000_000 + state.now],
     sessionId: [sessionId],
-    sessionRef: [`${sessionId}-ref`.padEnd(16, "0").slice(0, 16)],
+    sessionRef: [refOf(sessionId)],
     createdWallMs: [session?.createdWallMs ?? 0],
-    claimId: [tag === "acquire" ? `r${state.revision + 1}` : (claim?.id ?? "none")],
+    claimId: tag === "acquire" ? claimIdsAt(state.revision + 1, sessionId) : [claim?.id ?? "none"],
+    acks: recentIndexes(state),
     beside: [claim?.id ?? "none"],
     fence: [claim?.grant?.fence ?? 0],
     name: [name, name, name, pick(names)],

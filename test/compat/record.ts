@@ -39,6 +39,8 @@ function isWritten(feature: string, { newestVersion }: Release): boolean {
   if (feature === "record(claim).end.reason=lease-over") return false;
   // The flag is either true or absent.
   if (feature === "record(note).isProgress=false") return false;
+  // A skipped run is not added to the job's record.
+  if (feature === "record(job).runs[].outcome=skipped") return false;
   return newestVersion > 1 || !feature.startsWith("command(raise-version)");
 }
 

@@ -48,6 +48,7 @@ export const releases: readonly string[] = [
   "0aef9792",
   "0810776a",
   "9fe79396",
+  "f73ec4b8",
 ];
 
 /**

@@ -75,6 +75,7 @@ const volatileFields = new Set(
   [
     ["heldMs", "waitedMs", "waitLeftMs", "expiresInMs", "renewAfterMs", "maxHoldLeftMs", "clusterTimeMs"],
     ["at", "createdAt", "endedAt", "heldSince", "revision", "instance", "title", "detail", "sequencer"],
+    ["completeUntil"],
   ].flat(),
 );
 

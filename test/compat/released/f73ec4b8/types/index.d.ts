@@ -1,0 +1,12 @@
+/** The package's main entry point: the client library. The server is run with the `holdfast` command. */
+export type { BlockerView, ChangeView } from "./api/types.ts";
+export type { MissedChanges } from "./clients/typescript/changes.ts";
+export { AlreadyHeldError, ClosedError, HoldfastError, IndeterminateError, LockLostError, NotAcquiredError, NotRecordedError, RefusedError, UnavailableError, } from "./clients/typescript/errors.ts";
+export type { Lock, LockState } from "./clients/typescript/hold.ts";
+export { createHoldfast, type Health, type Holdfast, type Semaphore } from "./clients/typescript/holdfast.ts";
+export type { LeasePhase } from "./clients/typescript/lease.ts";
+export { nameOf } from "./clients/typescript/name-of.ts";
+export type { OnceKey, OnceOptions, OnceResult } from "./clients/typescript/once.ts";
+export type { ChangesOptions, ElectOptions, Holder, HoldfastOptions, Leader, LockEvent, LockOptions, LockRequestOptions, ObserveOptions, PermitOptions, ReleaseEvent, ShutdownOptions, Term, WaitFailedEvent, Work, WorkOptions, } from "./clients/typescript/options.ts";
+export type { LockResource, LockThing, PermitsResource, PermitsThing, Resource, Thing, } from "./clients/typescript/resources.ts";
+export type { LockCallback, LockInfo, LockSnapshot, WebLocks } from "./clients/typescript/web-locks.ts";
