@@ -6,7 +6,7 @@
  *     this cluster? ─▶ authorized? ─▶ valid? ─▶ node started? ─▶ admitted? ─▶ route handler ─▶ `respond`
  */
 import { type RouteId, routeOf } from "../../../api/routes.ts";
-import { ownerOf } from "../listener/fair-share.ts";
+import { fairnessKeyOf } from "../listener/fair-share.ts";
 import { Exchange, type HttpRequest } from "./exchange.ts";
 import type { Dispatch } from "./handler-request.ts";
 import { classOf } from "./load-shedding/admission.ts";
@@ -28,7 +28,7 @@ export const dispatch: Dispatch = (context, incoming) => {
     const detail = notStarted(options, request.caller);
     return { code: "no-leader", detail, fields: { reason: "not-started" } };
   }
-  const owner = ownerOf(request.caller);
+  const owner = fairnessKeyOf(request.caller);
   const requestClass = classOf(match.id, request);
   const rejection = admission.takeSlot(requestClass, owner, connection);
   if (rejection !== undefined) return rejection;

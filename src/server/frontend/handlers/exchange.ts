@@ -12,7 +12,7 @@ import { LinkedList, type ListNode } from "../../../base/linked-list.ts";
 import type { Outcome } from "../../../core/locks/outcomes.ts";
 import type { Settings } from "../../../core/locks/settings.ts";
 import type { HoldfastNode, NotLeading, Proposal, View } from "../../node/contract.ts";
-import { ownerOf, perClass } from "../listener/fair-share.ts";
+import { fairnessKeyOf, perClass } from "../listener/fair-share.ts";
 import type { ListenerLimits } from "../listener/limits.ts";
 import type { HttpServerOptions } from "./contract.ts";
 import type { HistorySearches } from "./history/searches.ts";
@@ -342,7 +342,7 @@ export class Exchange {
         else render(confirmed ?? node.leaderView() ?? node.staleView());
       };
       context.requestQueue.submit(this.requestClass, {
-        owner: () => ownerOf(this.request.caller),
+        owner: () => fairnessKeyOf(this.request.caller),
         handle: () => this.guard(finishRead),
         reject: () => (onUnconfirmed ? this.guard(onUnconfirmed) : this.problem(tooManyRequests)),
       });

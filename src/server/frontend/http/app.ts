@@ -48,7 +48,7 @@ import { compileAhead, validateRequest } from "../handlers/request/validate.ts";
 import { handlers } from "../handlers/routes/table.ts";
 import { identifyCaller, peekCaller } from "../listener/authenticate.ts";
 import { wasDeniedSlot } from "../listener/connection-slots.ts";
-import { ownerOf } from "../listener/fair-share.ts";
+import { fairnessKeyOf } from "../listener/fair-share.ts";
 import { handleClientError, heldBytes, recordRequest } from "./client-error.ts";
 import {
   checkBrowserRequest,
@@ -57,7 +57,7 @@ import {
   type Target,
   tooManyClients,
 } from "./gate.ts";
-import type { LeaderProxy } from "./leader-proxy.ts";
+import type { LeaderProxy } from "../proxy/leader-proxy.ts";
 import { loadPage, servePage, servePageFile } from "./page.ts";
 import { serveHealth, serveMetrics, serveOpenApi } from "./probes.ts";
 import { problemOfError } from "./request-errors.ts";
@@ -111,7 +111,7 @@ export function createApp(context: HttpContext, proxy?: LeaderProxy): FastifyIns
       caller: message.headers[urgentHeader] === undefined ? undefined : peekCaller(options, message),
     });
     context.requestQueue.submit(requestClass, {
-      owner: () => ownerOf(peekCaller(options, message)),
+      owner: () => fairnessKeyOf(peekCaller(options, message)),
       // Fastify reads the body asynchronously, so the handler runs after `handle` has returned.
       deferredMs: requestClass === "renewal" || request.method === "GET" ? 0 : 0.25,
       handle() {
@@ -197,7 +197,7 @@ function reserveBody(
   if (!(bytes > largeBodyBytes)) return undefined;
   const { caller, needsConfirmedRead } = authorizationOf(request);
   if (needsConfirmedRead && caller.name === undefined) return notKnownYet;
-  const owner = ownerOf(caller);
+  const owner = fairnessKeyOf(caller);
   const problem = admission.takeBody(requestClass, owner, bytes);
   if (problem === undefined) raw.once("close", () => admission.releaseBody(requestClass, owner, bytes));
   return problem;

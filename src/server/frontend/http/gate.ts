@@ -10,7 +10,7 @@ import { type Authorization, authorize } from "../handlers/request/authorize.ts"
 import { unmatched, validateTarget } from "../handlers/request/targets.ts";
 import { callerOf, type Identified, identifyCaller, identifyWithoutSlot } from "../listener/authenticate.ts";
 import { takeReservedSlot, wasDeniedSlot } from "../listener/connection-slots.ts";
-import { ownerOf } from "../listener/fair-share.ts";
+import { fairnessKeyOf } from "../listener/fair-share.ts";
 
 /** A request's route match, kept until its handler runs. */
 export interface Target {
@@ -40,7 +40,7 @@ export function checkRequest(
   if (!hasOneHost(message)) return rejected(needsOneHost);
   const problem =
     (isProbe ? undefined : checkSender(context, message, target, identified)) ??
-    (isProbe || hasSlot(message, requestClass, ownerOf(caller)) ? undefined : tooManyClients(options)) ??
+    (isProbe || hasSlot(message, requestClass, fairnessKeyOf(caller)) ? undefined : tooManyClients(options)) ??
     validateTarget(target.target, limits.urlCharacters);
   if (problem !== undefined) return rejected(problem);
   if (match.kind !== "route") return rejected(unmatched(match, message.method ?? "GET"));

@@ -13,9 +13,9 @@ import { defaultLimits, type ListenerLimits } from "../listener/limits.ts";
 import { createListener, type Listener } from "../listener/listener.ts";
 import { createApp } from "./app.ts";
 import { heldBytes } from "./client-error.ts";
-import { ForwardedClients } from "./forwarded-clients.ts";
-import { type ForwardedFrames, type ForwardedResponses, Forwarding } from "./forwarding.ts";
-import { LeaderProxy } from "./leader-proxy.ts";
+import { ForwardedClients } from "../proxy/forwarded-clients.ts";
+import { type ForwardedFrames, type ForwardedResponses, Forwarding } from "../proxy/forwarding.ts";
+import { LeaderProxy } from "../proxy/leader-proxy.ts";
 import { type Sockets, serveSockets } from "./websockets.ts";
 
 /**

@@ -17,7 +17,7 @@ import {
   type Forwarder,
   type Forwarding,
   forwardedCaller,
-} from "./forwarding.ts";
+} from "../proxy/forwarding.ts";
 import type { Pings } from "./pings.ts";
 
 export interface OpenedSocket {

@@ -14,7 +14,7 @@ import { commonHeaders } from "../handlers/render/problems.ts";
 import { type Identified, isAwaitingKey, isSecure } from "../listener/authenticate.ts";
 import { maybePrecompile } from "./app.ts";
 import { afterPendingResponses } from "./client-error.ts";
-import type { Forwarding } from "./forwarding.ts";
+import type { Forwarding } from "../proxy/forwarding.ts";
 import { checkRequest, isWebSocketUpgrade, type Target } from "./gate.ts";
 import { Pings } from "./pings.ts";
 import { WebSocketConnection } from "./websocket-connection.ts";

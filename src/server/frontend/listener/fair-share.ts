@@ -6,7 +6,7 @@ import type { RequestClass } from "../../../api/routes.ts";
  * Returns the caller's fairness key. All requests with the same token share one key, as do all requests
  * without a token.
  */
-export function ownerOf({ realm, name }: Partial<Caller>): string {
+export function fairnessKeyOf({ realm, name }: Partial<Caller>): string {
   return realm ?? name ?? "";
 }
 

@@ -130,7 +130,7 @@ export function heading(text: string): Tree {
 /** Longer headings use a smaller font. */
 const longName = 60;
 
-export function ownerOf({ owner }: { readonly owner?: string }): Child {
+export function ownerLabel({ owner }: { readonly owner?: string }): Child {
   return owner === undefined ? undefined : ["owner ", untrustedText(owner)];
 }
 

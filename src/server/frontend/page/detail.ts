@@ -12,7 +12,7 @@ import {
   manyHolders,
   metadataOf,
   nameLink,
-  ownerOf,
+  ownerLabel,
   type PageRow,
   resourceLink,
   sessionLink,
@@ -74,7 +74,7 @@ export function namePage(
         queue.map((waiting, at) => ({
           key: waiting.claimId,
           cells: [
-            [`${at + 1}. `, sessionLink(waiting), under(ownerOf(waiting))],
+            [`${at + 1}. `, sessionLink(waiting), under(ownerLabel(waiting))],
             duration(waiting.waitedMs),
             "mode" in waiting ? waiting.mode : counted(waiting.permits, "permit"),
           ],
@@ -175,7 +175,7 @@ function holderRow(holder: HolderView): PageRow {
       [
         sessionLink(holder),
         revoke && under(`will be revoked in ${duration(revoke.leftMs)}: `, untrustedText(revoke.reason)),
-        under(ownerOf(holder)),
+        under(ownerLabel(holder)),
         under(notes),
         under(`fencing token ${fence}`),
       ],

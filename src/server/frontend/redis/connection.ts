@@ -4,7 +4,7 @@
  */
 import { type Caller, hasRole } from "../../../api/access.ts";
 import { type Identified, isAwaitingKey } from "../listener/authenticate.ts";
-import { ownerOf } from "../listener/fair-share.ts";
+import { fairnessKeyOf } from "../listener/fair-share.ts";
 import { commandOf, execute } from "./commands.ts";
 import { type Keys, NeedsCommit } from "./keys.ts";
 import type { Script } from "./lua.ts";
@@ -183,7 +183,7 @@ export class RedisConnection {
     };
     const caller =
       this.#identified !== undefined && "caller" in this.#identified ? this.#identified.caller : {};
-    const owner = ownerOf(caller);
+    const owner = fairnessKeyOf(caller);
     const requestClass =
       typeof result === "function" ? this.#host.keys.classOf(request, database) : "ordinary";
     if (this.#pending.length === 0) this.#queueKey = `${requestClass} ${owner}`;

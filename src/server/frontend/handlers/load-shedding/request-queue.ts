@@ -19,7 +19,7 @@ const overheadBytes = 512;
 
 /** Exactly one of `handle` and `reject` is called. `reject` is called immediately. No method may throw. */
 export interface IncomingRequest {
-  /** Returns the caller's fairness key (`ownerOf`). Called only if the request has to wait. */
+  /** Returns the caller's fairness key (`fairnessKeyOf`). Called only if the request has to wait. */
   owner(): string;
   /** The size of the request's text, if it has been read. */
   readonly bytes?: number;

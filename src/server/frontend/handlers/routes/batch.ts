@@ -5,7 +5,7 @@
  */
 import { type BatchBody, batchMax, batchOperations } from "../../../../api/schemas.ts";
 import { LinkedList } from "../../../../base/linked-list.ts";
-import { ownerOf } from "../../listener/fair-share.ts";
+import { fairnessKeyOf } from "../../listener/fair-share.ts";
 import { ClientConnection, type Exchange } from "../exchange.ts";
 import type { Dispatch, HandlerRequest } from "../handler-request.ts";
 import { classOf } from "../load-shedding/admission.ts";
@@ -137,7 +137,7 @@ class RunningBatch {
     }
     const translated = translators[op](operation);
     context.requestQueue.submit(classOf(translated.id, request), {
-      owner: () => ownerOf(request.caller),
+      owner: () => fairnessKeyOf(request.caller),
       order: this.#order,
       handle: () => {
         const problem = this.#exchange.isOver ? undefined : this.#begin(op, translated, i);

@@ -5,7 +5,7 @@
  */
 import type { ChangesQuery } from "../../../../api/schemas.ts";
 import type { HoldfastNode, NotLeading } from "../../../node/contract.ts";
-import { ownerOf } from "../../listener/fair-share.ts";
+import { fairnessKeyOf } from "../../listener/fair-share.ts";
 import type { Exchange } from "../exchange.ts";
 import type { Dispatch, HandlerRequest } from "../handler-request.ts";
 import { invalid } from "../render/problems.ts";
@@ -60,7 +60,7 @@ function follow(exchange: Exchange, incoming: HandlerRequest, query: ChangesQuer
   if (since === undefined && last === undefined && pollMs === 0)
     return exchange.respond(200, { revision: latestRevision(node), changes: [] });
   const watchers = context.watchersOf(node);
-  const owner = ownerOf(caller);
+  const owner = fairnessKeyOf(caller);
   const slots = pollMs > 0 ? watchers.waiting : watchers.immediate;
   if (!slots.take(owner)) {
     const detail = `Too many concurrent watch requests: you have used your share of this node's ${watchersMax} slots. Try another node.`;

@@ -6,7 +6,7 @@ import { createRoleFilter } from "../../../../api/access.ts";
 import type { HistoryRequest } from "../../../../api/schemas.ts";
 import type { HistoryQuery, HistoryReader, HistorySearch } from "../../../history/contract.ts";
 import { completePage, completeSummary, type Merging } from "../../../history/merge.ts";
-import { ownerOf } from "../../listener/fair-share.ts";
+import { fairnessKeyOf } from "../../listener/fair-share.ts";
 import type { Exchange } from "../exchange.ts";
 import { currentUntilMs, parseQuery, presentOf } from "../history/query.ts";
 import { pageView, summaryView } from "../history/views.ts";
@@ -43,7 +43,7 @@ function serve<Result>(
       "not-found",
       "This node keeps no history: node.historyBytes is 0, or its log reports a history-error.",
     );
-  const owner = ownerOf(request.caller);
+  const owner = fairnessKeyOf(request.caller);
   if (!searches.slots.take(owner))
     return exchange.reject("overloaded", "Too many concurrent history requests. Retry, or try another node.");
   exchange.reportStaleness();

@@ -9,7 +9,6 @@ import { type FrameCarrier, Frames } from "../handlers/frames.ts";
 import { frameCaller } from "../handlers/parse-frame.ts";
 import { VouchedFor } from "../listener/authenticate.ts";
 import type { ForwardedCaller, ForwardedFrames, ForwardedResponses } from "./forwarding.ts";
-import type { SocketsParts } from "./websockets.ts";
 
 type ForwardedResponse = ForwardedResponses["answers"][number];
 
@@ -39,7 +38,10 @@ const messageCharacters = 1 << 18;
  */
 const retryMs = 50;
 
-type Parts = Pick<SocketsParts, "newId">;
+interface Parts {
+  /** Generates a connection ID, which prefixes the connection's request IDs. */
+  readonly newId: () => string;
+}
 
 export class ForwardedClients {
   readonly #context: HttpContext;
