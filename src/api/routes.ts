@@ -7,8 +7,8 @@
  * Pure: contains no handler logic.
  */
 import type { AccessRole } from "./access.ts";
-import { splitVerb } from "./names.ts";
-import type { Schema } from "./schema.ts";
+import { pollMsMax, splitVerb } from "./names.ts";
+import type { Schema, Value } from "./schema.ts";
 import {
   acquireLockBody,
   acquireSemaphoreBody,
@@ -76,7 +76,13 @@ export interface Route {
   readonly isOfAll?: true;
   /** The capacity that the request uses. A `lookup` is `ordinary`, unless it precedes a revoke or a kill. */
   readonly admission: RequestClass | "lookup";
+  /** Set if the route long-polls: the default of `pollMs`, which is in the query of a GET and otherwise in the body. */
+  readonly pollMsDefault?: number;
+  /** The field of the body for which the server generates an ID if the client omits it. */
+  readonly generates?: GeneratedId;
 }
+
+export type GeneratedId = "sessionId" | "claimId";
 
 /**
  * Each class has its own capacity in every limit, so that load in one class cannot exhaust another.
@@ -89,6 +95,19 @@ export type RequestClass = "probe" | "renewal" | "release" | "batch" | "ordinary
 
 export type RouteId = keyof typeof routes;
 
+/** The types of each route's query and body, once they are validated. */
+export type RouteInputs = {
+  readonly [Id in RouteId]: {
+    readonly query: Value<(typeof routes)[Id]["query"]>;
+    readonly body: (typeof routes)[Id] extends { readonly body: infer Body } ? Value<Body> : unknown;
+  };
+};
+
+/** The routes whose query has this parameter. */
+export type RouteWithQuery<Name extends string> = {
+  readonly [Id in RouteId]: Name extends keyof RouteInputs[Id]["query"] ? Id : never;
+}[RouteId];
+
 export const routes = {
   "open-session": {
     method: "POST",
@@ -97,6 +116,7 @@ export const routes = {
     path: "/v1/sessions",
     query: noQuery,
     body: openSessionBody,
+    generates: "sessionId",
     summary: "Open a session, or renew it if it exists",
   },
   "list-sessions": {
@@ -151,6 +171,7 @@ export const routes = {
     admission: "ordinary",
     path: "/v1/sessions/{id}/claims",
     query: sessionClaimsQuery,
+    pollMsDefault: pollMsMax,
     summary: "Long-poll for changes to a session's claims since a given revision",
   },
   "acquire-lock": {
@@ -161,6 +182,8 @@ export const routes = {
     verb: "acquire",
     query: noQuery,
     body: acquireLockBody,
+    pollMsDefault: pollMsMax,
+    generates: "claimId",
     summary: "Acquire a lock",
   },
   "list-locks": {
@@ -193,6 +216,7 @@ export const routes = {
     admission: "ordinary",
     path: "/v1/changes",
     query: changesQuery,
+    pollMsDefault: 0,
     summary: "Watch for changes to locks and semaphores (served by any node)",
   },
   "get-history": {
@@ -219,6 +243,8 @@ export const routes = {
     verb: "acquire",
     query: noQuery,
     body: acquireSemaphoreBody,
+    pollMsDefault: pollMsMax,
+    generates: "claimId",
     summary: "Acquire semaphore permits",
   },
   "list-semaphores": {
@@ -262,6 +288,8 @@ export const routes = {
     path: "/v1/claims",
     query: noQuery,
     body: claimBody,
+    pollMsDefault: pollMsMax,
+    generates: "claimId",
     summary: "Acquire one or more locks and semaphores atomically",
   },
   "get-claim": {
@@ -270,6 +298,7 @@ export const routes = {
     admission: "ordinary",
     path: "/v1/claims/{id}",
     query: pollQuery,
+    pollMsDefault: pollMsMax,
     summary: "Get a claim, long-polling while it waits",
   },
   "release-claim": {
@@ -420,6 +449,7 @@ export const routes = {
     admission: "ordinary",
     path: "/v1/cluster",
     query: clusterQuery,
+    pollMsDefault: pollMsMax,
     summary: "Get this node's view of the members, leader, settings and counts",
   },
   "post-members": {

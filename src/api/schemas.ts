@@ -689,36 +689,16 @@ export const anyQuery: Schema = { type: "object" };
 
 // ---- derived types ----------------------------------------------------------------------------------------
 
-export type OpenSessionBody = Value<typeof openSessionBody>;
 export type KeepAliveBody = Value<typeof keepAliveBody>;
-export type SessionBody = Value<typeof sessionBody>;
 export type ReleaseBody = Value<typeof releaseBody>;
-export type ReportBody = Value<typeof reportBody>;
-export type StartJobBody = Value<typeof startJobBody>;
-export type JobListQuery = Value<typeof jobListQuery>;
-export type CloseSessionBody = Value<typeof closeSessionBody>;
-export type RevokeBody = Value<typeof revokeBody>;
-export type KillSessionBody = Value<typeof killSessionBody>;
 /** Fields common to all acquire requests, for both locks and semaphores. */
 export type AcquireBody = Value<{ readonly type: "object"; readonly properties: typeof acquireFields }>;
-export type AcquireLockBody = Value<typeof acquireLockBody>;
-export type AcquireSemaphoreBody = Value<typeof acquireSemaphoreBody>;
 /** Exactly one of `lock`, `semaphore` and `resources` must be present. */
 export type ClaimBody = Value<typeof claimBody>;
 export type ResourceBody = Value<typeof resourceBody>;
-export type ShrinkBody = Value<typeof shrinkBody>;
-export type NoteBody = Value<typeof noteBody>;
-export type ReserveNoteBody = Value<typeof reserveNoteBody>;
 export type RemoveNotesBody = Value<typeof removeNotesBody>;
-export type SetSemaphoreBody = Value<typeof setSemaphoreBody>;
-export type CheckBody = Value<typeof checkBody>;
-/** Each operation is validated separately, so an invalid one does not fail the others. */
-export type BatchBody = Value<typeof batchBody>;
-export type SettingsBody = Value<typeof settingsBody>;
 export type SetTokenBody = Value<typeof setTokenBody>;
 export type GrantBody = NonNullable<SetTokenBody["grants"]>[number];
-export type TransferLeadershipBody = Value<typeof transferLeadershipBody>;
-export type MembersBody = Value<typeof membersBody>;
 export type RemoveMemberBody = Value<typeof removeMemberBody>;
 export type ChangesQuery = Value<typeof changesQuery>;
 export type HistoryRequest = Value<typeof historyQuery>;

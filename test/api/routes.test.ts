@@ -134,3 +134,13 @@ describe("the route table", () => {
     }
   });
 });
+
+it("a route declares a long poll or a generated ID exactly if its schema has that field", () => {
+  for (const id of routeIds) {
+    const { query, body, pollMsDefault, generates } = routeOf(id);
+    const fields = (body ?? query).properties ?? {};
+
+    expect(pollMsDefault !== undefined, id).toBe("pollMs" in fields);
+    expect(generates === "claimId", id).toBe("claimId" in fields);
+  }
+});

@@ -8,7 +8,7 @@
 import { type RouteId, routeOf } from "../../../api/routes.ts";
 import { fairnessKeyOf } from "../listener/fair-share.ts";
 import { Exchange, type HttpRequest } from "./exchange.ts";
-import type { Dispatch } from "./handler-request.ts";
+import type { Dispatch, HandlerRequest, NodeRoute } from "./handler-request.ts";
 import { classOf } from "./load-shedding/admission.ts";
 import { notStarted, type Problem, wrongClusterProblem } from "./render/problems.ts";
 import { rejectAfterConfirmedRead } from "./request/authorize.ts";
@@ -32,13 +32,25 @@ export const dispatch: Dispatch = (context, incoming) => {
   const requestClass = classOf(match.id, request);
   const rejection = admission.takeSlot(requestClass, owner, connection);
   if (rejection !== undefined) return rejection;
-  const exchange = new Exchange(context, incoming, { node, target, param: match.param, requestClass });
+  const exchange = new Exchange(context, incoming, {
+    id: match.id,
+    node,
+    target,
+    param: match.param,
+    requestClass,
+  });
   exchange.onEnd(() => admission.releaseSlot(requestClass, owner, connection));
   if (handler !== undefined) exchange.guard(() => handler(exchange));
   else if (needsConfirmedRead) rejectAfterConfirmedRead(exchange, identify, match);
-  else exchange.guard(() => handlers[match.id](exchange, dispatch, incoming));
+  else exchange.guard(() => handle(exchange, incoming));
   return undefined;
 };
+
+/** The request must have been validated, because the handler relies on the types of its route. */
+function handle<Id extends NodeRoute>(exchange: Exchange, incoming: HandlerRequest): void {
+  const validated = exchange as Exchange<Id>;
+  handlers[validated.routeId](validated, dispatch, incoming);
+}
 
 export const shuttingDown: Problem = {
   code: "shutting-down",

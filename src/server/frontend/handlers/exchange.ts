@@ -5,7 +5,7 @@
  */
 import type { Readable } from "node:stream";
 import { type Caller, hasRole } from "../../../api/access.ts";
-import type { RequestClass } from "../../../api/routes.ts";
+import type { RequestClass, RouteId, RouteInputs } from "../../../api/routes.ts";
 import type { OldestView } from "../../../api/types.ts";
 import { InvariantError } from "../../../base/assert.ts";
 import { LinkedList, type ListNode } from "../../../base/linked-list.ts";
@@ -46,12 +46,12 @@ export interface HttpHost {
   randomHex(bytes: number): string;
 }
 
-/** A request as passed to its handler: parsed and validated against the route's schema. */
-export interface HttpRequest {
+/** A parsed request. Without `Id`, its query and body are `unknown`, as they are until `dispatch` validates them. */
+export interface HttpRequest<Id extends RouteId = RouteId> {
   readonly id: string;
   readonly headers: Readonly<Record<string, string | readonly string[] | undefined>>;
-  readonly query: unknown;
-  readonly body: unknown;
+  readonly query: RouteInputs[Id]["query"];
+  readonly body: RouteInputs[Id]["body"];
   /** The caller, already authorized for this route. */
   readonly caller: Caller;
   /**
@@ -161,14 +161,15 @@ export interface AppliedProposal {
   readonly view: View;
 }
 
-export interface ReadQuery {
+interface ReadQuery {
   readonly consistency?: "linearizable" | "stale";
 }
 
-export class Exchange {
+export class Exchange<Id extends RouteId = RouteId> {
   readonly context: HttpContext;
-  readonly request: HttpRequest;
+  readonly request: HttpRequest<Id>;
   readonly node: HoldfastNode;
+  readonly routeId: Id;
   /** The raw path and query (`target`), and the undecoded `{name}` or `{id}` (`param`). */
   readonly target: string;
   readonly param: string;
@@ -202,12 +203,13 @@ export class Exchange {
   constructor(
     context: HttpContext,
     from: {
-      readonly request: HttpRequest;
+      readonly request: HttpRequest<Id>;
       readonly respond: Respond;
       readonly connection: ClientConnection;
       readonly proxy?: RequestProxy | undefined;
     },
     route: {
+      readonly id: Id;
       readonly node: HoldfastNode;
       readonly target: string;
       readonly param: string;
@@ -219,6 +221,7 @@ export class Exchange {
     this.#writeResponse = from.respond;
     this.connection = from.connection;
     this.node = route.node;
+    this.routeId = route.id;
     this.target = route.target;
     this.param = route.param;
     this.requestClass = route.requestClass ?? "ordinary";

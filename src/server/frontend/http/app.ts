@@ -49,6 +49,7 @@ import { handlers } from "../handlers/routes/table.ts";
 import { identifyCaller, peekCaller } from "../listener/authenticate.ts";
 import { wasDeniedSlot } from "../listener/connection-slots.ts";
 import { fairnessKeyOf } from "../listener/fair-share.ts";
+import type { LeaderProxy } from "../proxy/leader-proxy.ts";
 import { handleClientError, heldBytes, recordRequest } from "./client-error.ts";
 import {
   checkBrowserRequest,
@@ -57,7 +58,6 @@ import {
   type Target,
   tooManyClients,
 } from "./gate.ts";
-import type { LeaderProxy } from "../proxy/leader-proxy.ts";
 import { loadPage, servePage, servePageFile } from "./page.ts";
 import { serveHealth, serveMetrics, serveOpenApi } from "./probes.ts";
 import { problemOfError } from "./request-errors.ts";
@@ -324,7 +324,7 @@ function serveNodeRoute(
 function requestOf(request: FastifyRequest, route: RouteId): HttpRequest {
   const { id, headers, body } = request;
   // HEAD requests never long-poll.
-  const isUnheld = request.method === "HEAD" && routeOf(route).query.properties?.["pollMs"] !== undefined;
+  const isUnheld = request.method === "HEAD" && routeOf(route).pollMsDefault !== undefined;
   const query = isUnheld ? { ...(request.query as object), pollMs: "0" } : request.query;
   return {
     id,

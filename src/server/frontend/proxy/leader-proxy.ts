@@ -16,10 +16,9 @@ import type { Exchange, HttpContext } from "../handlers/exchange.ts";
 import type { HandlerRequest } from "../handlers/handler-request.ts";
 import { badRequest, headersFor, type Problem, type ProblemFields } from "../handlers/render/problems.ts";
 import { authorize } from "../handlers/request/authorize.ts";
+import { generateId } from "../handlers/request/fields.ts";
 import { sendBackupFrom } from "../handlers/routes/backup.ts";
-import { generateClaimId } from "../handlers/routes/claims.ts";
 import { upgradeRequired } from "../handlers/routes/connect.ts";
-import { generateSessionId } from "../handlers/routes/sessions.ts";
 import { type Forwarding, forwardedCaller } from "./forwarding.ts";
 
 interface ProxiedClient {
@@ -114,16 +113,17 @@ class ProxiedRequest {
   #frameOf(elapsedMs: number): RequestFrame {
     const { match, target, request } = this.#incoming;
     const route = routeOf(match.id);
-    const { method } = route;
+    const { method, pollMsDefault } = route;
     const session = request.headers["holdfast-session"];
     // Over HTTP, a route that does not need the header ignores a malformed one. A frame would be rejected.
-    const needsSession = match.id !== "open-session" && route.body?.properties?.["sessionId"] !== undefined;
+    const needsSession =
+      route.generates !== "sessionId" && route.body?.properties?.["sessionId"] !== undefined;
     const hasSession = typeof session === "string" && (needsSession || isSessionId(session));
     const frame = { n: 1, method, path: target, ...(hasSession && { session }) };
     if (method !== "GET") return { ...frame, body: this.#bodyOf(elapsedMs) };
     const query = request.query as Readonly<Record<string, string>>;
-    const { pollMs = match.id === "get-changes" ? 0 : pollMsMax } = query;
-    if (route.query.properties?.["pollMs"] === undefined || !(Number(pollMs) <= pollMsMax)) return frame;
+    const { pollMs = pollMsDefault } = query;
+    if (pollMsDefault === undefined || !(Number(pollMs) <= pollMsMax)) return frame;
     const left = Math.max(0, Number(pollMs) - elapsedMs);
     return { ...frame, path: `${target.split("?", 1)[0]}?${stringify({ ...query, pollMs: left })}` };
   }
@@ -131,14 +131,11 @@ class ProxiedRequest {
   /** In a frame, an acquire without `pollMs` would wait until it is decided. */
   #bodyOf(elapsedMs: number): Record<string, unknown> {
     const body = this.#incoming.request.body as Readonly<Record<string, unknown>>;
-    const { id } = this.#incoming.match;
-    if (id === "open-session" && body?.["sessionId"] === undefined) {
-      this.#generatedIds = { sessionId: generateSessionId(this.#exchange) };
-      return { ...body, ...this.#generatedIds };
-    }
-    if (routeOf(id).body?.properties?.["pollMs"] === undefined) return body;
-    const { pollMs = pollMsMax, claimId } = body ?? {};
-    if (claimId === undefined) this.#generatedIds = { claimId: generateClaimId(this.#exchange) };
+    const { generates, pollMsDefault } = routeOf(this.#incoming.match.id);
+    if (generates !== undefined && body?.[generates] === undefined)
+      this.#generatedIds = { [generates]: generateId(this.#exchange, generates) };
+    if (pollMsDefault === undefined) return this.#generatedIds ? { ...body, ...this.#generatedIds } : body;
+    const { pollMs = pollMsDefault } = body ?? {};
     return { ...body, ...this.#generatedIds, pollMs: Math.max(0, Number(pollMs) - elapsedMs) };
   }
 

@@ -21,7 +21,7 @@ it("the server responds with 500 if a response body cannot be serialized", () =>
     respond: (status: number) => void statuses.push(status),
     connection: new ClientConnection(),
   };
-  const exchange = new Exchange(context, from, { node, target: "/", param: "" });
+  const exchange = new Exchange(context, from, { id: "get-cluster", node, target: "/", param: "" });
   const tooLong = new RangeError("Invalid string length");
 
   exchange.respond(200, {

@@ -5,10 +5,9 @@ import { compareStrings } from "../../../../src/base/order.ts";
 import type { ReadableState } from "../../../../src/core/locks/records.ts";
 import { lockRecord } from "../../../../src/core/locks/resources.ts";
 import { createContext } from "../../../../src/server/frontend/handlers/context.ts";
-import { dispatch } from "../../../../src/server/frontend/handlers/dispatch.ts";
 import { ClientConnection, Exchange } from "../../../../src/server/frontend/handlers/exchange.ts";
 import { PageKeys } from "../../../../src/server/frontend/handlers/render/pagination.ts";
-import { handlers } from "../../../../src/server/frontend/handlers/routes/table.ts";
+import { listLocks } from "../../../../src/server/frontend/handlers/routes/resource-lists.ts";
 import { defaultLimits } from "../../../../src/server/frontend/listener/limits.ts";
 import { scaled } from "../../../support/scale.ts";
 import { optionsFor, stubNode } from "./harness.ts";
@@ -65,7 +64,7 @@ function createLister(resources: Partial<ReadableState["resources"]>) {
       const request = {
         id,
         headers: {},
-        query: { consistency: "stale" },
+        query: { consistency: "stale" } as const,
         body: {},
         caller,
         validateRequest: () => undefined,
@@ -73,8 +72,13 @@ function createLister(resources: Partial<ReadableState["resources"]>) {
       const respond = (status: number, _: unknown, body: unknown): void =>
         void responses.push(`${id} ${status} ${String(body)}`);
       const from = { request, respond, connection: new ClientConnection() };
-      const exchange = new Exchange(context, from, { node, target: "/v1/locks", param: "" });
-      handlers["list-locks"](exchange, dispatch);
+      const exchange = new Exchange(context, from, {
+        id: "list-locks",
+        node,
+        target: "/v1/locks",
+        param: "",
+      });
+      listLocks(exchange);
       return exchange;
     },
   };

@@ -2,6 +2,7 @@
  * Paginates a collection in key order. The cursor is the last key of the previous page, so concurrent inserts
  * and deletes never cause other items to be skipped or repeated.
  */
+import type { RouteWithQuery } from "../../../../api/routes.ts";
 import { compareStrings } from "../../../../base/order.ts";
 import type { Scan } from "../../../../base/scan.ts";
 import type { View } from "../../../node/contract.ts";
@@ -19,8 +20,8 @@ export interface Page {
 const limitDefault = 100;
 const limitMax = 1_000;
 
-function parsePage(exchange: Exchange): Page {
-  const { cursor, limit } = exchange.request.query as { readonly cursor?: string; readonly limit?: string };
+function parsePage(exchange: Exchange<RouteWithQuery<"cursor">>): Page {
+  const { cursor, limit } = exchange.request.query;
   const count = limit === undefined ? limitDefault : Number(limit);
   if (count < 1 || count > limitMax) throw invalid("limit", `must be between 1 and ${limitMax}`);
   return { after: cursor === undefined ? undefined : keyOfCursor(cursor), limit: count };
@@ -38,7 +39,7 @@ export interface PagedList<T> {
 }
 
 /** Responds with the requested page of the list, as of the end of the scan. */
-export function respondWithPage<T>(exchange: Exchange, list: PagedList<T>): void {
+export function respondWithPage<T>(exchange: Exchange<RouteWithQuery<"cursor">>, list: PagedList<T>): void {
   const page = parsePage(exchange);
   function* scanKeys(view: View): Scan<PageKeys> {
     const found = new PageKeys(page);

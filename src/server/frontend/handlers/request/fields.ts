@@ -15,6 +15,7 @@ import {
   sessionIdRule,
   utf8Length,
 } from "../../../../api/names.ts";
+import { type GeneratedId, type RouteWithQuery, routes } from "../../../../api/routes.ts";
 import type { AcquireBody, ClaimBody, ResourceBody } from "../../../../api/schemas.ts";
 import { compareStrings } from "../../../../base/order.ts";
 import { trimName } from "../../../../base/trim-name.ts";
@@ -40,9 +41,9 @@ import { keptClaimId, keptSessionId } from "./session-ref.ts";
 // ---- path, query and headers ------------------------------------------------------------------------------
 
 /** Returns the `pollMs` query parameter: how long the request may be held open. */
-export function parsePollMs(exchange: Exchange): number {
-  const { pollMs: requested } = exchange.request.query as { readonly pollMs?: string };
-  const pollMs = requested === undefined ? pollMsMax : Number(requested);
+export function parsePollMs(exchange: Exchange<RouteWithQuery<"pollMs">>): number {
+  const { pollMs: requested } = exchange.request.query;
+  const pollMs = requested === undefined ? routes[exchange.routeId].pollMsDefault : Number(requested);
   if (pollMs > pollMsMax) throw invalid("pollMs", `must be at most ${pollMsMax}`);
   return pollMs;
 }
@@ -288,3 +289,8 @@ function checkWord(path: string, word: string | undefined): void {
 }
 
 const wordUnitsMax = 128;
+
+/** An ID has at least 96 random bits, so it is unguessable and unique across nodes. */
+export function generateId({ context: { host } }: Exchange, field: GeneratedId): string {
+  return field === "claimId" ? `c_${host.randomHex(12)}` : host.randomHex(16);
+}

@@ -14,13 +14,13 @@ import { unreadyReasons } from "./cluster.ts";
 /** Chunk size for reading and sending the snapshot file. */
 const chunkBytes = 256 * 1024;
 
-export function makeSnapshot(exchange: Exchange): void {
+export function makeSnapshot(exchange: Exchange<"make-snapshot">): void {
   withSnapshot(exchange, ({ index, bytes }) =>
     exchange.respond(200, { node: exchange.node.status().name, index, bytes }),
   );
 }
 
-export function getBackup(exchange: Exchange): void {
+export function getBackup(exchange: Exchange<"get-backup">): void {
   const { node, context } = exchange;
   // Only a follower that is caught up serves a stale backup. The leader always confirms the read.
   const isReadyFollower = (): boolean =>
@@ -28,7 +28,7 @@ export function getBackup(exchange: Exchange): void {
   exchange.read(() => withSnapshot(exchange, (snapshot) => sendBackup(exchange, snapshot)), isReadyFollower);
 }
 
-export function confirmBackup(exchange: Exchange): void {
+export function confirmBackup(exchange: Exchange<"confirm-backup">): void {
   exchange.context.options.metrics?.recordBackup?.();
   exchange.respond(200, { node: exchange.node.status().name });
 }

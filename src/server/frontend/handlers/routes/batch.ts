@@ -3,7 +3,7 @@
  * (`dispatch.ts`) and has its own status and body. A batch is not atomic, and completes when its last
  * operation is decided. Operations never long-poll: a queued claim gets 202 immediately.
  */
-import { type BatchBody, batchMax, batchOperations } from "../../../../api/schemas.ts";
+import { batchMax, batchOperations } from "../../../../api/schemas.ts";
 import { LinkedList } from "../../../../base/linked-list.ts";
 import { fairnessKeyOf } from "../../listener/fair-share.ts";
 import { ClientConnection, type Exchange } from "../exchange.ts";
@@ -44,8 +44,8 @@ const translators: Readonly<Record<Operation["op"], (operation: Operation) => Op
   get: ({ claimId }) => ({ id: "get-claim", param: String(claimId), query: { pollMs: "0" } }),
 };
 
-export function batch(exchange: Exchange, dispatch: Dispatch): void {
-  const { operations } = exchange.request.body as BatchBody;
+export function batch(exchange: Exchange<"batch">, dispatch: Dispatch): void {
+  const { operations } = exchange.request.body;
   if (operations.length > batchMax) {
     const detail = `A batch may contain at most ${batchMax} operations, but this one has ${operations.length}.`;
     throw new ProblemError({ code: "too-large", detail });

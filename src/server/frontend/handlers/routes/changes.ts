@@ -27,8 +27,8 @@ const lastMax = 1_000;
 const responseWork = 16_000;
 const nameWork = 8;
 
-export function getChanges(exchange: Exchange, _: Dispatch, incoming: HandlerRequest): void {
-  const query = exchange.request.query as ChangesQuery;
+export function getChanges(exchange: Exchange<"get-changes">, _: Dispatch, incoming: HandlerRequest): void {
+  const { query } = exchange.request;
   if (!isAhead(exchange.node, query.since) || exchange.node.notLeading() !== undefined)
     return follow(exchange, incoming, query);
   exchange.readConfirmed(({ revision }) => {
@@ -44,10 +44,10 @@ function isAhead(node: HoldfastNode, since: string | undefined): boolean {
   return since !== undefined && Number(since) > latestRevision(node);
 }
 
-function follow(exchange: Exchange, incoming: HandlerRequest, query: ChangesQuery): void {
+function follow(exchange: Exchange<"get-changes">, incoming: HandlerRequest, query: ChangesQuery): void {
   const { context, node, request } = exchange;
   const { name, since, last } = query;
-  const pollMs = query.pollMs === undefined ? 0 : parsePollMs(exchange);
+  const pollMs = parsePollMs(exchange);
   let { caller } = request;
   if (name !== undefined) demandRole(caller, "read", name);
   const count = last === undefined ? undefined : parseLast(last, since !== undefined || pollMs > 0);

@@ -7,21 +7,14 @@
  *                                                                └ pollMs elapsed ─▶ confirmed read ─▶ 202 + Location
  */
 import { hasRole } from "../../../../api/access.ts";
-import { isSessionId, pollMsMax } from "../../../../api/names.ts";
-import type {
-  AcquireBody,
-  AcquireLockBody,
-  AcquireSemaphoreBody,
-  ClaimBody,
-  ReleaseBody,
-  ShrinkBody,
-} from "../../../../api/schemas.ts";
+import { isSessionId } from "../../../../api/names.ts";
+import { routes } from "../../../../api/routes.ts";
 import type { ResourceRequest } from "../../../../core/locks/commands.ts";
 import type { Outcome } from "../../../../core/locks/outcomes.ts";
 import type { Claim } from "../../../../core/locks/records.ts";
 import { exitCodeVersion, jobsVersion } from "../../../../core/locks/versions.ts";
 import type { View } from "../../../node/contract.ts";
-import type { AppliedProposal, Exchange, ReadQuery } from "../exchange.ts";
+import type { AppliedProposal, Exchange } from "../exchange.ts";
 import { claimUnknown, endedClaim, problemForOutcome } from "../render/outcomes.ts";
 import { howToRelease } from "../render/problems.ts";
 import { claimView } from "../render/views.ts";
@@ -29,6 +22,7 @@ import {
   acquireProposal,
   claimIdParam,
   findReadableClaim,
+  generateId,
   nameParam,
   ownClaimId,
   ownSessionId,
@@ -39,26 +33,32 @@ import {
 } from "../request/fields.ts";
 import { jobReportOf } from "../request/job-report.ts";
 
-export function acquireLock(exchange: Exchange): void {
-  const body = exchange.request.body as AcquireLockBody;
-  acquire(exchange, body, [{ kind: "lock", name: nameParam(exchange), mode: body.mode ?? "exclusive" }]);
+export function acquireLock(exchange: Exchange<"acquire-lock">): void {
+  const { body } = exchange.request;
+  acquire(exchange, [{ kind: "lock", name: nameParam(exchange), mode: body.mode ?? "exclusive" }]);
 }
 
-export function acquireSemaphore(exchange: Exchange): void {
-  const body = exchange.request.body as AcquireSemaphoreBody;
-  acquire(exchange, body, [permitsOf(nameParam(exchange), body)]);
+export function acquireSemaphore(exchange: Exchange<"acquire-semaphore">): void {
+  const { body } = exchange.request;
+  acquire(exchange, [permitsOf(nameParam(exchange), body)]);
 }
 
-export function claim(exchange: Exchange): void {
-  const body = exchange.request.body as ClaimBody;
-  acquire(exchange, body, resourcesOf(body));
+export function claim(exchange: Exchange<"claim">): void {
+  const { body } = exchange.request;
+  acquire(exchange, resourcesOf(body));
 }
 
-function acquire(exchange: Exchange, body: AcquireBody, resources: readonly ResourceRequest[]): void {
+function acquire(
+  exchange: Exchange<"acquire-lock" | "acquire-semaphore" | "claim">,
+  resources: readonly ResourceRequest[],
+): void {
+  const { body } = exchange.request;
+  const { generates, pollMsDefault } = routes[exchange.routeId];
   const settings = exchange.settings();
   if (settings === undefined) return;
   const sessionId = presentedSession(exchange, body.sessionId);
-  const claimId = body.claimId === undefined ? generateClaimId(exchange) : ownClaimId(exchange, body.claimId);
+  const claimId =
+    body.claimId === undefined ? generateId(exchange, generates) : ownClaimId(exchange, body.claimId);
   const { state } = exchange.node.staleView();
   const proposal = acquireProposal(body, {
     caller: exchange.request.caller,
@@ -85,7 +85,7 @@ function acquire(exchange: Exchange, body: AcquireBody, resources: readonly Reso
     exchange.onHangUp(() => node.abandon(claimId));
     exchange.request.queued?.();
     longPoll(exchange, outcome.claim, {
-      pollMs: body.pollMs ?? (exchange.request.queued === undefined ? pollMsMax : undefined),
+      pollMs: body.pollMs ?? (exchange.request.queued === undefined ? pollMsDefault : undefined),
       respond: (changed, then) => respondToAcquire(exchange, changed, then),
       // The client does not know a server-generated ID, so following a redirect would create a second claim.
       movedKeepsId: generatedIds !== undefined,
@@ -98,11 +98,6 @@ function acquire(exchange: Exchange, body: AcquireBody, resources: readonly Reso
     if (outcome.kind === "claim") node.abandon(claimId);
   };
   exchange.write(proposal, onApplied, { generatedIds, onDisconnected });
-}
-
-/** Generates a claim ID with 96 random bits, so it is unguessable and unique across nodes. */
-export function generateClaimId({ context }: Exchange): string {
-  return `c_${context.host.randomHex(12)}`;
 }
 
 function respondToAcquire(exchange: Exchange, claim: Claim, view: View): void {
@@ -119,9 +114,9 @@ export function respondWithClaim(exchange: Exchange, claim: Claim, view: View): 
   exchange.respond(isWaiting ? 202 : 200, claimView(claim, view, exchange.budget()), [claim.id]);
 }
 
-export function getClaim(exchange: Exchange): void {
+export function getClaim(exchange: Exchange<"get-claim">): void {
   const requestedId = claimIdParam(exchange);
-  const { consistency } = exchange.request.query as ReadQuery;
+  const { consistency } = exchange.request.query;
   const pollMs = parsePollMs(exchange);
   const presented = pollingSession(exchange);
   if (consistency !== "stale" && presented !== undefined)
@@ -156,9 +151,9 @@ function respondToPoll(exchange: Exchange, claim: Claim, view: View): void {
   else respondWithClaim(exchange, claim, view);
 }
 
-export function releaseClaim(exchange: Exchange): void {
+export function releaseClaim(exchange: Exchange<"release-claim">): void {
   const claimId = ownClaimId(exchange, claimIdParam(exchange));
-  const body = exchange.request.body as ReleaseBody;
+  const { body } = exchange.request;
   const sessionId = presentedSession(exchange, body.sessionId);
   // Drop what an older member cannot decode, because a release must not fail for its sake.
   const { version } = exchange.node.staleView().state;
@@ -189,9 +184,9 @@ function holdsName({ session }: Claim, name: string, { state }: View): boolean {
   return false;
 }
 
-export function shrinkClaim(exchange: Exchange): void {
+export function shrinkClaim(exchange: Exchange<"shrink-claim">): void {
   const claimId = ownClaimId(exchange, claimIdParam(exchange));
-  const body = exchange.request.body as ShrinkBody;
+  const { body } = exchange.request;
   const sessionId = presentedSession(exchange, body.sessionId);
   exchange.write({ kind: "shrink", sessionId, claimId, permits: body.permits }, ({ outcome, view }) => {
     if (outcome.kind === "shrunk") respondWithClaim(exchange, outcome.claim, view);

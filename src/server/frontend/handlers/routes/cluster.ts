@@ -3,7 +3,6 @@
  * redirects `/v1/cluster`.
  */
 
-import type { TransferLeadershipBody } from "../../../../api/schemas.ts";
 import type { ClusterView, ConfigurationView, JoinerView, MemberView } from "../../../../api/types.ts";
 import { unreachable } from "../../../../base/assert.ts";
 import { memberName } from "../../../../base/identity.ts";
@@ -20,8 +19,8 @@ import { reauthorize } from "../request/authorize.ts";
 import { parsePollMs } from "../request/fields.ts";
 import { shouldFailOver } from "../watch/failover-polls.ts";
 
-export function getCluster(exchange: Exchange, _: Dispatch, incoming: HandlerRequest): void {
-  const { afterTerm, member } = exchange.request.query as Readonly<Record<string, string | undefined>>;
+export function getCluster(exchange: Exchange<"get-cluster">, _: Dispatch, incoming: HandlerRequest): void {
+  const { afterTerm, member } = exchange.request.query;
   if (afterTerm === undefined) return respondWithCluster(exchange);
   const query = { afterTerm: Number(afterTerm), member, pollMs: parsePollMs(exchange) };
   const { node, context, request } = exchange;
@@ -122,8 +121,8 @@ function joinerView({ member, peer, http }: NodeStatus["joiners"][number]): Join
  * transfer completes. Leadership is first confirmed with a quorum, so that a deposed leader does not reject a
  * request that the new leader would accept.
  */
-export function transferLeadership(exchange: Exchange): void {
-  const { to } = exchange.request.body as TransferLeadershipBody;
+export function transferLeadership(exchange: Exchange<"transfer-leadership">): void {
+  const { to } = exchange.request.body;
   const { node } = exchange;
   const names = node.status().members.map(({ name }) => name);
   if (to !== undefined && !names.includes(to))

@@ -7,7 +7,7 @@ export const upgradeRequired: Problem = {
   detail: "This endpoint accepts only WebSocket connections. Send an upgrade request.",
 };
 
-export function connect(exchange: Exchange): void {
+export function connect(exchange: Exchange<"connect">): void {
   const notLeading = exchange.node.notLeading();
   if (notLeading !== undefined) exchange.sendToLeader(notLeading);
   else exchange.problem(upgradeRequired);

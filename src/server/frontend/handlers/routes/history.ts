@@ -3,7 +3,6 @@
  * the other members. A cursor is valid on every node, because a claim has the same position on all of them.
  */
 import { createRoleFilter } from "../../../../api/access.ts";
-import type { HistoryRequest } from "../../../../api/schemas.ts";
 import type { HistoryQuery, HistoryReader, HistorySearch } from "../../../history/contract.ts";
 import { completePage, completeSummary, type Merging } from "../../../history/merge.ts";
 import { fairnessKeyOf } from "../../listener/fair-share.ts";
@@ -16,25 +15,25 @@ import { demandRole } from "../request/authorize.ts";
 /** No further member is queried after this long, so that the response arrives before a client retries. */
 const mergeMsMax = 2_500;
 
-export function getHistory(exchange: Exchange): void {
+export function getHistory(exchange: Exchange<"get-history">): void {
   serve(exchange, "search", completePage, (page) =>
     pageView(page, createRoleFilter(exchange.request.caller, "read")),
   );
 }
 
-export function getHistoryStats(exchange: Exchange): void {
+export function getHistoryStats(exchange: Exchange<"get-history-stats">): void {
   serve(exchange, "summarize", completeSummary, (summary, { limit }) => summaryView(summary, limit));
 }
 
 function serve<Result>(
-  exchange: Exchange,
+  exchange: Exchange<"get-history" | "get-history-stats">,
   method: keyof HistoryReader,
   complete: (own: Result, members: readonly string[], query: HistoryQuery) => Merging<Result>,
   render: (result: Result, query: HistoryQuery) => object,
 ): void {
   const { context, node, request } = exchange;
   const { options, historySearches: searches } = context;
-  const parameters = request.query as HistoryRequest;
+  const parameters = request.query;
   if (parameters.name !== undefined) demandRole(request.caller, "read", parameters.name);
   const query = parseQuery(parameters, request.caller, () => presentOf(node));
   const search = options.history?.()?.[method](query) as HistorySearch<Result> | undefined;

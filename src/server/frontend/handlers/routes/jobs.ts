@@ -1,6 +1,5 @@
 /** Monitored jobs: a holder starts and reports attempts, and readers list the jobs. */
 import { createRoleFilter } from "../../../../api/access.ts";
-import type { JobListQuery, ReportBody, StartJobBody } from "../../../../api/schemas.ts";
 import type { JobsView, JobView, RemovedJobView } from "../../../../api/types.ts";
 import { compareStrings } from "../../../../base/order.ts";
 import type { Scan } from "../../../../base/scan.ts";
@@ -25,10 +24,10 @@ const limitMax = 1_000;
 /** A job with all its runs takes up to 2 KB, apart from its name. */
 const pageMax = 250;
 
-export function startJob(exchange: Exchange): void {
+export function startJob(exchange: Exchange<"start-job">): void {
   const ids = checkedIds(exchange);
   if (ids === undefined) return;
-  const { overdueAfterMs, step: isStep } = exchange.request.body as StartJobBody;
+  const { overdueAfterMs, step: isStep } = exchange.request.body;
   const { jobsMax = jobsMaxDefault } = exchange.context.options;
   exchange.write({ kind: "start-job", ...ids, overdueAfterMs, jobsMax, isStep }, ({ outcome, view }) => {
     if (outcome.kind === "job") exchange.respond(200, jobView(outcome.job, Date.now()));
@@ -36,10 +35,10 @@ export function startJob(exchange: Exchange): void {
   });
 }
 
-export function reportJob(exchange: Exchange): void {
+export function reportJob(exchange: Exchange<"report-job">): void {
   const ids = checkedIds(exchange);
   if (ids === undefined) return;
-  const body = exchange.request.body as ReportBody;
+  const { body } = exchange.request;
   exchange.write(
     { kind: "report-job", ...ids, report: jobReportOf(body.outcome, body) },
     ({ outcome, view }) => {
@@ -51,12 +50,12 @@ export function reportJob(exchange: Exchange): void {
 
 /** Returns undefined if the request was redirected to the leader. */
 function checkedIds(
-  exchange: Exchange,
+  exchange: Exchange<"start-job" | "report-job">,
 ): { readonly sessionId: string; readonly claimId: string } | undefined {
   const { node, request } = exchange;
   if (exchange.settings() === undefined) return undefined;
   const claimId = ownClaimId(exchange, claimIdParam(exchange));
-  const sessionId = presentedSession(exchange, (request.body as StartJobBody | ReportBody).sessionId);
+  const sessionId = presentedSession(exchange, request.body.sessionId);
   const { state } = node.staleView();
   if (state.version < jobsVersion) throw new ProblemError(olderMembers("job monitoring requires"));
   const claim = state.claims.get(claimId);
@@ -65,7 +64,7 @@ function checkedIds(
   return { sessionId, claimId };
 }
 
-export function removeJob(exchange: Exchange): void {
+export function removeJob(exchange: Exchange<"remove-job">): void {
   const given = nameParam(exchange);
   exchange.requireVersion(jobsVersion, "job monitoring requires", ({ jobs }) => {
     const name = jobs.has(given) ? given : trimName(given);
@@ -79,9 +78,9 @@ export function removeJob(exchange: Exchange): void {
 /** A job's position in the list is its group, then its name. A job that changes groups between pages can be missed. */
 const groups: Readonly<Record<JobState, string>> = { overdue: "0", failing: "1", running: "2", ok: "2" };
 
-export function listJobs(exchange: Exchange): void {
+export function listJobs(exchange: Exchange<"list-jobs">): void {
   const { caller, query } = exchange.request;
-  const { prefix = "", cursor = "", limit: given } = query as JobListQuery;
+  const { prefix = "", cursor = "", limit: given } = query;
   const requested = Number(given ?? limitDefault);
   if (requested < 1 || requested > limitMax) throw invalid("limit", `must be between 1 and ${limitMax}`);
   const limit = Math.min(requested, pageMax);

@@ -3,7 +3,7 @@
  * leader's log; `GET /v1/cluster` shows the change's progress. Leadership is first confirmed with a quorum,
  * so that a deposed leader does not reject a request that the new leader would accept.
  */
-import type { MembersBody, RemoveMemberBody } from "../../../../api/schemas.ts";
+import type { RemoveMemberBody } from "../../../../api/schemas.ts";
 import type { MembersChange } from "../../../../api/types.ts";
 import { unreachable } from "../../../../base/assert.ts";
 import { memberName } from "../../../../base/identity.ts";
@@ -12,8 +12,8 @@ import type { Exchange } from "../exchange.ts";
 import { invalid } from "../render/problems.ts";
 import { decodedParam } from "../request/fields.ts";
 
-export function postMembers(exchange: Exchange): void {
-  const body = exchange.request.body as MembersBody;
+export function postMembers(exchange: Exchange<"post-members">): void {
+  const { body } = exchange.request;
   const { id, replaces, incarnation, peer, http } = body;
   if ((peer === undefined) !== (http === undefined))
     throw invalid(
@@ -30,8 +30,8 @@ export function postMembers(exchange: Exchange): void {
   );
 }
 
-export function deleteMember(exchange: Exchange): void {
-  const body = (exchange.request.body ?? {}) as RemoveMemberBody;
+export function deleteMember(exchange: Exchange<"delete-member">): void {
+  const { body } = exchange.request;
   change(exchange, { kind: "remove", name: decodedParam(exchange) }, body);
 }
 

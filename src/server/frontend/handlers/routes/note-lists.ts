@@ -26,8 +26,8 @@ const removedMax = 1_000;
 /** Identifies one version of a note, so that a note that is rewritten in the meantime is kept. */
 type NoteId = Pick<LockNote, "name" | "wallMs">;
 
-export function listNotes(exchange: Exchange): void {
-  const { olderThanMs, ...filters } = exchange.request.query as Readonly<Record<string, string>>;
+export function listNotes(exchange: Exchange<"list-notes">): void {
+  const { olderThanMs, ...filters } = exchange.request.query;
   const matches = matcherOf({ ...filters, olderThanMs: Number(olderThanMs ?? 0) });
   respondWithPage<LockNote>(exchange, {
     scan: ({ state }, visit) => scanEach(state.notes.values(), (note) => matches(note) && visit(note.name)),
@@ -42,8 +42,8 @@ export function listNotes(exchange: Exchange): void {
   });
 }
 
-export function removeNotes(exchange: Exchange): void {
-  const filters = exchange.request.body as RemoveNotesBody;
+export function removeNotes(exchange: Exchange<"remove-notes">): void {
+  const filters = exchange.request.body;
   if (Object.keys(filters).length === 0)
     throw invalid("/prefix", 'or another filter is required; to remove all notes, send "prefix": ""');
   const matches = matcherOf(filters);

@@ -2,7 +2,6 @@
  * POST /v1/claims/{id}:note and :reserve-note: let a holder write the lock's note, or reserve space for it.
  */
 import { isWellFormed, utf8Length } from "../../../../api/names.ts";
-import type { NoteBody, ReserveNoteBody } from "../../../../api/schemas.ts";
 import { resolveResourceName } from "../../../../core/locks/names.ts";
 import { visibleNote } from "../../../../core/locks/note-store.ts";
 import type { Outcome } from "../../../../core/locks/outcomes.ts";
@@ -16,8 +15,8 @@ import { checkedName, claimIdParam, ownClaimId, presentedSession } from "../requ
 import { chosenClaimId } from "../request/session-ref.ts";
 import { respondWithClaim } from "./claims.ts";
 
-export function writeNote(exchange: Exchange): void {
-  const { seen, replaces, once } = exchange.request.body as NoteBody;
+export function writeNote(exchange: Exchange<"write-note">): void {
+  const { seen, replaces, once } = exchange.request.body;
   const isPlain = replaces === undefined && once !== true;
   const fields = checkedFields(exchange, isPlain ? notesVersion : onceVersion);
   if (fields === undefined) return;
@@ -38,10 +37,10 @@ export function writeNote(exchange: Exchange): void {
   });
 }
 
-export function reserveNote(exchange: Exchange): void {
+export function reserveNote(exchange: Exchange<"reserve-note">): void {
   const fields = checkedFields(exchange, onceVersion);
   if (fields === undefined) return;
-  const { once: isKey = false } = exchange.request.body as ReserveNoteBody;
+  const { once: isKey = false } = exchange.request.body;
   const { noteBytesMax: bytesMax } = exchange.context.options;
   exchange.write({ kind: "reserve-note", ...fields, isKey, bytesMax }, ({ outcome, view }) => {
     if (outcome.kind !== "note-reserved") return reject(exchange, outcome, view);
@@ -65,12 +64,15 @@ interface NoteFields {
  * Parses and validates a note request. Returns undefined if the request was redirected to the leader.
  * `version` is the first lock machine version that supports the request.
  */
-function checkedFields(exchange: Exchange, version: number): NoteFields | undefined {
+function checkedFields(
+  exchange: Exchange<"write-note" | "reserve-note">,
+  version: number,
+): NoteFields | undefined {
   const { node, request } = exchange;
   const settings = exchange.settings();
   if (settings === undefined) return undefined;
   const claimId = ownClaimId(exchange, claimIdParam(exchange));
-  const { note: text, lock, ...body } = request.body as NoteBody | ReserveNoteBody;
+  const { note: text, lock, ...body } = request.body;
   const sessionId = presentedSession(exchange, body.sessionId);
   const { state } = node.staleView();
   if (state.version < version) throw new ProblemError(olderMembers("a note requires"));

@@ -10,7 +10,7 @@ import { delayedResources, oldestHolds, oldestWaits } from "../../../../core/loc
 import type { Claim, ClaimSelector, Resource } from "../../../../core/locks/records.ts";
 import { resourceRejectionOf } from "../../../../core/locks/resources.ts";
 import type { View } from "../../../node/contract.ts";
-import type { Exchange, ReadQuery } from "../exchange.ts";
+import type { Exchange } from "../exchange.ts";
 import { type ResponseBudget, renderWithinBudget } from "../load-shedding/response-budget.ts";
 import { scheduleScan } from "../load-shedding/scans.ts";
 import { invalid } from "../render/problems.ts";
@@ -26,9 +26,9 @@ const limitMax = 100;
 const freshMs = 1_000;
 const cacheEntriesMax = 20;
 
-export function getOldest(exchange: Exchange): void {
+export function getOldest(exchange: Exchange<"get-oldest">): void {
   const { query, caller } = exchange.request;
-  const { limit, consistency } = query as ReadQuery & { readonly limit?: string };
+  const { limit, consistency } = query;
   const count = Number(limit ?? limitDefault);
   if (count < 1 || count > limitMax) throw invalid("limit", `must be between 1 and ${limitMax}`);
   const cache = exchange.context.oldestCache;

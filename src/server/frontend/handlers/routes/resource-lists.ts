@@ -14,14 +14,16 @@ interface NameFilter {
   readonly names: readonly string[] | undefined;
 }
 
-function nameFilterOf({ request: { caller, query } }: Exchange): NameFilter {
-  const { prefix = "" } = query as { readonly prefix?: string };
+function nameFilterOf({
+  request: { caller, query },
+}: Exchange<"list-locks" | "list-semaphores">): NameFilter {
+  const { prefix = "" } = query;
   const mayRead = createRoleFilter(caller, "read");
   return { isWanted: (name) => name.startsWith(prefix) && mayRead(name), names: singleNames(caller, "read") };
 }
 
-export function listLocks(exchange: Exchange): void {
-  const { state: wantedState } = exchange.request.query as { readonly state?: string };
+export function listLocks(exchange: Exchange<"list-locks">): void {
+  const { state: wantedState } = exchange.request.query;
   const { isWanted, names } = nameFilterOf(exchange);
   const isListed = (found: Resource, { clusterTimeMs }: View): found is Lock =>
     found.kind === "lock" && (wantedState === undefined || lockStateOf(found, clusterTimeMs) === wantedState);
@@ -78,7 +80,7 @@ function* scanChangedNames(changes: Changes, since: number, visit: (name: string
   }
 }
 
-export function listSemaphores(exchange: Exchange): void {
+export function listSemaphores(exchange: Exchange<"list-semaphores">): void {
   const { isWanted, names } = nameFilterOf(exchange);
   respondWithPage<Semaphore>(exchange, {
     scan: ({ state: { resources, semaphoreCount } }, visit) => {

@@ -3,7 +3,6 @@
  * as free, whereas a semaphore that was never created is reported as not found.
  */
 import type { Caller } from "../../../../api/access.ts";
-import type { SetSemaphoreBody } from "../../../../api/schemas.ts";
 import { resolveResourceName } from "../../../../core/locks/names.ts";
 import type { Lock, Semaphore } from "../../../../core/locks/records.ts";
 import type { Proposal } from "../../../node/contract.ts";
@@ -13,7 +12,7 @@ import { kindMismatch, problemForOutcome, semaphoreUnknown } from "../render/out
 import { freeLockView, lockView, semaphoreView } from "../render/resource-views.ts";
 import { nameParam } from "../request/fields.ts";
 
-export function getLock(exchange: Exchange): void {
+export function getLock(exchange: Exchange<"get-lock">): void {
   const { caller } = exchange.request;
   const requestedName = nameParam(exchange);
   exchange.read(
@@ -34,7 +33,7 @@ function isHeldBy(resource: Lock | Semaphore | undefined, { realm }: Caller): bo
   return false;
 }
 
-export function getSemaphore(exchange: Exchange): void {
+export function getSemaphore(exchange: Exchange<"get-semaphore">): void {
   const requestedName = nameParam(exchange);
   exchange.read(
     (view) => {
@@ -49,13 +48,13 @@ export function getSemaphore(exchange: Exchange): void {
   );
 }
 
-export function setSemaphore(exchange: Exchange): void {
+export function setSemaphore(exchange: Exchange<"set-semaphore">): void {
   const name = nameParam(exchange);
-  const capacity = (exchange.request.body as SetSemaphoreBody).capacity + 0;
+  const capacity = exchange.request.body.capacity + 0;
   write(exchange, { kind: "set-semaphore", name, capacity });
 }
 
-export function deleteSemaphore(exchange: Exchange): void {
+export function deleteSemaphore(exchange: Exchange<"delete-semaphore">): void {
   write(exchange, { kind: "delete-semaphore", name: nameParam(exchange) });
 }
 

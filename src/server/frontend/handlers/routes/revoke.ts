@@ -1,6 +1,5 @@
 /** Lets an operator revoke one hold or cancel one waiting claim (Guarantees §8). */
 import type { Caller } from "../../../../api/access.ts";
-import type { RevokeBody } from "../../../../api/schemas.ts";
 import { revokeVersion } from "../../../../core/locks/versions.ts";
 import type { Exchange } from "../exchange.ts";
 import { claimUnknown, problemForOutcome } from "../render/outcomes.ts";
@@ -14,9 +13,9 @@ function reasonOf({ name }: Caller, reason: string): string {
   return name === undefined ? reason : `${reason} (${name})`;
 }
 
-export function revokeClaim(exchange: Exchange): void {
+export function revokeClaim(exchange: Exchange<"revoke-claim">): void {
   const requestedId = claimIdParam(exchange);
-  const { reason, inMs = 0, holderIsGone = false } = exchange.request.body as RevokeBody;
+  const { reason, inMs = 0, holderIsGone = false } = exchange.request.body;
   const error = validatePlainText(reason);
   if (error !== undefined) throw invalid("/reason", error);
   exchange.readConfirmed((confirmed) => {

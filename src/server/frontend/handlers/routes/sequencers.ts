@@ -5,7 +5,6 @@
  * response arrives.
  */
 import { type Caller, hasRole } from "../../../../api/access.ts";
-import type { CheckBody, SessionBody } from "../../../../api/schemas.ts";
 import { parseSequencer } from "../../../../api/sequencer.ts";
 import type { CheckView, ResourceView } from "../../../../api/types.ts";
 import { checkGrant } from "../../../../core/locks/check.ts";
@@ -16,8 +15,8 @@ import type { Problem } from "../render/problems.ts";
 import { claimView } from "../render/views.ts";
 import { claimIdParam, findReadableClaim, presentedSession } from "../request/fields.ts";
 
-export function checkSequencers(exchange: Exchange): void {
-  const { sequencers } = exchange.request.body as CheckBody;
+export function checkSequencers(exchange: Exchange<"check-sequencers">): void {
+  const { sequencers } = exchange.request.body;
   const { caller } = exchange.request;
   exchange.read(
     (view) => {
@@ -32,9 +31,9 @@ export function checkSequencers(exchange: Exchange): void {
  * Signs a claim's sequencers. Only the claim's own session may request a signature. Other clients can read
  * the sequencers, and must not be able to use them to impersonate the holder.
  */
-export function signClaim(exchange: Exchange): void {
+export function signClaim(exchange: Exchange<"sign-claim">): void {
   const requestedId = claimIdParam(exchange);
-  const sessionId = presentedSession(exchange, (exchange.request.body as SessionBody).sessionId);
+  const sessionId = presentedSession(exchange, exchange.request.body.sessionId);
   exchange.readConfirmed((view) => {
     const claim = findReadableClaim(exchange, requestedId, view);
     if (claim === undefined) return exchange.problem(claimUnknown);

@@ -16,9 +16,9 @@ import { ownSessionId, parsePollMs, sessionIdParam } from "../request/fields.ts"
  */
 const claimsShown = 256;
 
-export function getSessionClaims(exchange: Exchange): void {
+export function getSessionClaims(exchange: Exchange<"get-session-claims">): void {
   const requestedId = ownSessionId(exchange, sessionIdParam(exchange));
-  const { since: sinceParam = "0" } = exchange.request.query as { readonly since?: string };
+  const { since: sinceParam = "0" } = exchange.request.query;
   const since = Number(sinceParam);
   const pollMs = parsePollMs(exchange);
   const { node } = exchange;

@@ -4,12 +4,6 @@
  */
 import { allNames, hasRole } from "../../../../api/access.ts";
 import { isNamedSessionId, isWellFormed } from "../../../../api/names.ts";
-import type {
-  CloseSessionBody,
-  KeepAliveBody,
-  KillSessionBody,
-  OpenSessionBody,
-} from "../../../../api/schemas.ts";
 import { unreachable } from "../../../../base/assert.ts";
 import { scanEach } from "../../../../base/scan.ts";
 import type { KeepAliveOutcome } from "../../../../core/locks/outcomes.ts";
@@ -28,16 +22,23 @@ import {
   sessionClaims,
   sessionView,
 } from "../render/views.ts";
-import { atMost, metadataOf, ownSessionId, sessionIdParam, validatePlainText } from "../request/fields.ts";
+import {
+  atMost,
+  generateId,
+  metadataOf,
+  ownSessionId,
+  sessionIdParam,
+  validatePlainText,
+} from "../request/fields.ts";
 import { refOf } from "../request/session-ref.ts";
 
-export function openSession(exchange: Exchange): void {
-  const body = exchange.request.body as OpenSessionBody;
+export function openSession(exchange: Exchange<"open-session">): void {
+  const { body } = exchange.request;
   const settings = exchange.settings();
   if (settings === undefined) return;
   const label = body.label ?? "";
   if (!isWellFormed(label)) throw invalid("/label", "must be well-formed Unicode");
-  const requestedId = body.sessionId ?? generateSessionId(exchange);
+  const requestedId = body.sessionId ?? generateId(exchange, "sessionId");
   const { version } = exchange.node.staleView().state;
   if (isNamedSessionId(requestedId) && version < namesVersion)
     throw new ProblemError(olderMembers("a named holder's session requires"));
@@ -78,13 +79,9 @@ export function openSession(exchange: Exchange): void {
   exchange.write(proposal, onApplied, { generatedIds: { sessionId: requestedId } });
 }
 
-export function generateSessionId({ context }: Exchange): string {
-  return context.host.randomHex(16);
-}
-
-export function keepAlive(exchange: Exchange): void {
+export function keepAlive(exchange: Exchange<"keep-alive">): void {
   const sessionId = ownSessionId(exchange, sessionIdParam(exchange));
-  const seen = ((exchange.request.body as KeepAliveBody).seen ?? 0) + 0;
+  const seen = (exchange.request.body.seen ?? 0) + 0;
   const { node } = exchange;
   exchange.beginWrite();
   node.keepAlive({ sessionId, seen }, (reply) =>
@@ -124,9 +121,9 @@ function respondToRenewal(
   }
 }
 
-export function closeSession(exchange: Exchange): void {
+export function closeSession(exchange: Exchange<"close-session">): void {
   const sessionId = sessionIdParam(exchange);
-  const { sessionId: named, createdAt } = exchange.request.body as CloseSessionBody;
+  const { sessionId: named, createdAt } = exchange.request.body;
   const presented = named ?? exchange.request.headers["holdfast-session"];
   if (presented !== undefined && presented !== sessionId)
     throw badRequest("The session ID in the path does not match the one in Holdfast-Session or the body.");
@@ -140,9 +137,9 @@ export function closeSession(exchange: Exchange): void {
 }
 
 /** Kills a session by its ref, so the operator neither needs nor learns the session ID. */
-export function killSession(exchange: Exchange): void {
+export function killSession(exchange: Exchange<"kill-session">): void {
   const sessionRef = sessionIdParam(exchange);
-  const { reason, holderIsGone = false } = exchange.request.body as KillSessionBody;
+  const { reason, holderIsGone = false } = exchange.request.body;
   const error = validatePlainText(reason);
   if (error !== undefined) throw invalid("/reason", error);
   const kill = (kind: "kill-session" | "kill-gone-session"): void =>
@@ -172,7 +169,7 @@ function respondToEnd(
  * Gets a session by ID or by ref. The response includes the ID only if the request identified the session by
  * ID.
  */
-export function getSession(exchange: Exchange): void {
+export function getSession(exchange: Exchange<"get-session">): void {
   const requestedId = sessionIdParam(exchange);
   const ownId = ownSessionId(exchange, requestedId);
   // Look up refs first. Otherwise a client could hide another session by choosing that session's ref as its
@@ -198,7 +195,7 @@ export function getSession(exchange: Exchange): void {
   );
 }
 
-export function listSessions(exchange: Exchange): void {
+export function listSessions(exchange: Exchange<"list-sessions">): void {
   respondWithPage<Session>(exchange, {
     // Skip the internal session that holds the keys of all Redis clients. It never ends, and clients cannot
     // address it.

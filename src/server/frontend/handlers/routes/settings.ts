@@ -3,13 +3,12 @@
  * not affect existing sessions and claims, which keep the values that they were granted under the old
  * settings.
  */
-import type { SettingsBody } from "../../../../api/schemas.ts";
 import { isSettingName, settingBounds, settingNames } from "../../../../core/locks/settings.ts";
 import type { Exchange } from "../exchange.ts";
 import { problemForOutcome } from "../render/outcomes.ts";
 import { invalid } from "../render/problems.ts";
 
-export function getSettings(exchange: Exchange): void {
+export function getSettings(exchange: Exchange<"get-settings">): void {
   exchange.read(
     ({ state, revision }) => {
       if (state.settings === undefined)
@@ -20,8 +19,8 @@ export function getSettings(exchange: Exchange): void {
   );
 }
 
-export function putSettings(exchange: Exchange): void {
-  const changes = Object.entries(exchange.request.body as SettingsBody).map(([name, value]) => {
+export function putSettings(exchange: Exchange<"put-settings">): void {
+  const changes = Object.entries(exchange.request.body).map(([name, value]) => {
     if (!isSettingName(name))
       throw invalid(`/${name}`, `is not a setting. Valid settings: ${settingNames.join(", ")}`);
     const { min, max } = settingBounds[name];

@@ -28,14 +28,14 @@ import { endTokenSessions } from "./token-sessions.ts";
 import { deleteToken, listTokens, setToken } from "./tokens.ts";
 import { whoami } from "./whoami.ts";
 
-type Handler = (exchange: Exchange, dispatch: Dispatch) => void;
-/** A handler that re-authorizes its caller before responding. */
-type PollHandler = (exchange: Exchange, dispatch: Dispatch, request: HandlerRequest) => void;
-type PollRoute = "get-changes" | "get-cluster";
+/** A handler needs `request` to re-authorize its caller after a wait. */
+type Handler<Id extends NodeRoute> = (
+  exchange: Exchange<Id>,
+  dispatch: Dispatch,
+  request: HandlerRequest,
+) => void;
 
-export const handlers: Readonly<
-  Record<Exclude<NodeRoute, PollRoute>, Handler> & Record<PollRoute, PollHandler>
-> = {
+export const handlers: { readonly [Id in NodeRoute]: Handler<Id> } = {
   "open-session": openSession,
   "list-sessions": listSessions,
   "get-session": getSession,

@@ -4,7 +4,6 @@
  * is safe to retry.
  */
 import { firstToken } from "../../../../api/access.ts";
-import type { KillSessionBody } from "../../../../api/schemas.ts";
 import { type Scan, scanEach } from "../../../../base/scan.ts";
 import { tokenNameIn } from "../../../../core/locks/records.ts";
 import { sharesVersion } from "../../../../core/locks/versions.ts";
@@ -23,14 +22,14 @@ const endedMax = 10_000;
  */
 const concurrentKillsMax = 100;
 
-export function endTokenSessions(exchange: Exchange): void {
+export function endTokenSessions(exchange: Exchange<"end-token-sessions">): void {
   const name = tokenParam(exchange);
   if (name === firstToken)
     throw invalid(
       "name",
       "must not be the initial admin token, because its sessions cannot be distinguished from those of anonymous clients",
     );
-  const { reason, holderIsGone = false } = exchange.request.body as KillSessionBody;
+  const { reason, holderIsGone = false } = exchange.request.body;
   const error = validatePlainText(reason);
   if (error !== undefined) throw invalid("/reason", error);
   const kind = holderIsGone ? "kill-gone-session" : "kill-session";

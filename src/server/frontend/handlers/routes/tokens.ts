@@ -22,21 +22,21 @@ import { invalid } from "../render/problems.ts";
 import { wallTime } from "../render/views.ts";
 import { decodedParam } from "../request/fields.ts";
 
-export function listTokens(exchange: Exchange): void {
+export function listTokens(exchange: Exchange<"list-tokens">): void {
   exchange.readConfirmed(({ state }) => {
     const items = Array.from(state.tokens.values(), (token) => tokenView(token, state));
     exchange.respond(200, { items: items.sort((a, b) => compareStrings(a.name, b.name)) });
   });
 }
 
-export function setToken(exchange: Exchange): void {
+export function setToken(exchange: Exchange<"set-token">): void {
   const name = tokenParam(exchange);
   if (name === firstToken)
     throw invalid(
       "name",
       "must not be the initial admin token. To replace that token, run `holdfast cert --new-admin`",
     );
-  const body = exchange.request.body as SetTokenBody;
+  const { body } = exchange.request;
   const { grants: requested, newSecret = false, expiresAt, oldSecretMs = 0 } = body;
   const given = requested && parseGrants(requested);
   const until = expiresAt === undefined || expiresAt === "never" ? undefined : Date.parse(expiresAt);
@@ -86,7 +86,7 @@ function requirementOf(name: string, body: SetTokenBody): readonly [version: num
   return isLimited ? [sharesVersion, "token limits require"] : [tokensVersion, "tokens require"];
 }
 
-export function deleteToken(exchange: Exchange): void {
+export function deleteToken(exchange: Exchange<"delete-token">): void {
   const name = tokenParam(exchange);
   exchange.requireVersion(...requirementOf(name, {}), () =>
     exchange.write({ kind: "delete-token", name }, ({ outcome, revision, view }) => {

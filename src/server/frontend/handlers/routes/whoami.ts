@@ -2,7 +2,7 @@
 import type { Exchange } from "../exchange.ts";
 import { expiryOf } from "./tokens.ts";
 
-export function whoami(exchange: Exchange): void {
+export function whoami(exchange: Exchange<"whoami">): void {
   const { name, id, grants, expiresWallMs, workload } = exchange.request.caller;
   const identity =
     name === undefined ? undefined : { name, id, ...(workload && { subject: workload.subject }) };
