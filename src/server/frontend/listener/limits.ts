@@ -1,6 +1,6 @@
 /**
  * This node's limits on how much clients may send and how slowly they may send it. Each name indicates its
- * unit. None of these limits applies to how long a complete request may wait for its response.
+ * unit. None of these limits applies to how long a complete request may wait for its response. Pure.
  */
 
 export interface ListenerLimits {

@@ -1,7 +1,7 @@
 /**
  * Timeouts for connections that make no progress. The same timeouts apply to every protocol: `node:http`
  * enforces them for HTTP, pings detect silent WebSockets, and `connections.ts` enforces them for all other
- * connections.
+ * connections. Pure.
  */
 import type { ListenerLimits } from "./limits.ts";
 
