@@ -26,7 +26,9 @@ from ._errors import (
     rejection_error,
 )
 from ._events import logger
-from ._outcomes import MAX_HOLD
+from ._lease import deadline_of
+from ._loss import EXPIRED, MAX_HOLD, Loss, session_ended
+from ._reports import start_job_seconds
 from ._runtime import Runtime
 from ._session import Session
 from ._transport import Abandoned
@@ -115,9 +117,10 @@ class Acquisition:
         """The job runs even if this fails, unless the lock is lost."""
         path, body = f"/v1/claims/{claim.id}:start-job", {"overdueAfterMs": self._target.overdue_after_ms}
         try:
-            status, view = session.nodes.request("POST", path, body, session.id)
+            timeout = start_job_seconds(session.nodes.timeout)
+            status, view = session.nodes.request("POST", path, body, session.id, timeout=timeout)
             if status == 410 or view.get("code") == "claim-lost":
-                claim.lose(view["detail"])
+                claim.lose(Loss(view["detail"]))
             else:
                 expect_success((status, view))
         except HoldfastError as error:
@@ -138,7 +141,7 @@ class Acquisition:
             if self._is_cancelled:
                 return
             if outcome is None:
-                session.end(session.loss_of(claim) or "its lease has expired")
+                session.end(session.loss_of(claim) or EXPIRED)
                 session.give_up(claim)
                 self._check_not_released(session, {})
                 continue
@@ -260,7 +263,9 @@ class Acquisition:
                 notes[name] = source.get("note", "")
         if session.is_over:
             return False
-        self.grant = Grant(session, claim, view, notes, sent + view.get("maxHoldLeftMs", math.inf) / 1000)
+        self.grant = Grant(
+            session, claim, view, notes, deadline_of(sent, view.get("maxHoldLeftMs", math.inf))
+        )
         return True
 
     def _adopt(self, session: Session, sent: float, problem: Json) -> bool:
@@ -284,10 +289,10 @@ class Acquisition:
         if code == "claim-lost" and session.name is not None:
             raise lost_earlier_error(session.acknowledge_losses() or [name], body)
         if session.is_over or code.startswith("session-") or body.get("missing") == "session":
-            session.end(body.get("detail", "its session has ended"))
+            session.end(session_ended(body))
             return 0
         if code == "max-hold":  # It elapsed before the grant arrived.
-            raise lost_error(name, MAX_HOLD)
+            raise lost_error(name, MAX_HOLD.message)
         if status == 422 and "/waitMs" in str(body.get("errors")):
             if self._deadline == math.inf and self._wait_max == _WAIT_SECONDS_MAX:
                 settings = session.nodes.request("GET", "/v1/cluster")[1].get("settings", {})

@@ -10,6 +10,7 @@ from typing import Callable
 from ._clock import now
 from ._concurrency import AwaitableEvent
 from ._errors import Json
+from ._loss import MAX_HOLD, Loss, session_ended
 from ._nodes import SessionNodes
 
 POLL_SECONDS = 10  # Below the request time limit of common proxies.
@@ -26,17 +27,17 @@ class Claim:
         self.id = claim_id
         self.is_own = is_own  # False if it belongs to a named holder, whose other processes may use it.
         self.until = math.inf  # The deadline of a max_hold or a revoke.
-        self.until_reason = ""
-        self.loss: str | None = None
-        self.on_loss: Callable[[str], None] | None = None  # Set when the caller receives the hold.
+        self.until_reason = MAX_HOLD
+        self.loss: Loss | None = None
+        self.on_loss: Callable[[Loss], None] | None = None  # Set when the caller receives the hold.
         self.changed = AwaitableEvent()  # Wakes the waiter.
         self.decision: tuple[float, Json] | None = None  # When the poll was sent, and the claim it returned.
 
-    def limit(self, until: float, reason: str) -> None:
+    def limit(self, until: float, reason: Loss) -> None:
         if until < self.until:
             self.until_reason, self.until = reason, until
 
-    def lose(self, reason: str) -> None:
+    def lose(self, reason: Loss) -> None:
         if self.loss is None:
             self.loss = reason
             self.changed.set()
@@ -48,7 +49,7 @@ class ClaimPoller:
     """Polls `GET /v1/sessions/{id}/claims` while any claim is queued."""
 
     def __init__(
-        self, nodes: SessionNodes, session_id: str, revision: int, end_session: Callable[[str], None]
+        self, nodes: SessionNodes, session_id: str, revision: int, end_session: Callable[[Loss], None]
     ) -> None:
         self._nodes, self._session_id, self._end_session = nodes, session_id, end_session
         self._revision = revision  # The highest revision known to be committed.
@@ -101,7 +102,7 @@ class ClaimPoller:
         path, sent = f"/v1/sessions/{self._session_id}/claims?{query}", now()
         status, body = self._nodes.request("GET", path, held=POLL_SECONDS, stop=lambda: self._is_stopped)
         if status == 410:
-            self._end_session(body.get("detail", "its session has ended"))
+            self._end_session(session_ended(body))
             return
         for view in body.get("claims", []):
             entry = self._pending.get(view["claimId"])

@@ -11,7 +11,7 @@ from ._http import Response
 from ._signals import reraise_if_from_handler
 
 # These statuses say nothing about the request. 502 and 504 come from a proxy without a live node.
-TRANSIENT = (408, 502, 503, 504)
+_TRANSIENT = (408, 502, 503, 504)
 
 
 class Verdict(enum.Enum):
@@ -36,21 +36,29 @@ class Reply(NamedTuple):
         term = self.headers.get("holdfast-term", "")
         return int(term) if term.isdecimal() else 0
 
+    @property
+    def is_permanent(self) -> bool:
+        """Whether the endpoint seems misconfigured, so that every retry would fail in the same way."""
+        if self.verdict is Verdict.NOT_NODE:
+            return self.status not in _TRANSIENT
+        return self.body.get("code") == "tls-required"
+
 
 class Unusable(OSError):
     """The response is not from a node of this cluster, so only its status and cluster ID are kept."""
 
     def __init__(self, origin: str, reply: Reply) -> None:
         self.status, self.cluster_id = reply.status, reply.cluster_id
-        self.is_node = reply.verdict is not Verdict.NOT_NODE
+        self.is_permanent = reply.is_permanent
+        is_node = reply.verdict is not Verdict.NOT_NODE
         not_node = f"responded with {reply.status}, but is not a Holdfast node"
-        super().__init__(f"{origin} {'belongs to another cluster' if self.is_node else not_node}")
+        super().__init__(f"{origin} {'belongs to another cluster' if is_node else not_node}")
 
 
 def classify(response: Response, cluster_id: str, has_prefix: bool) -> Reply:
     """`cluster_id` is empty while it is unknown."""
     status, headers = response.status, response.headers
-    needs_token = status in (401, 403)
+    needs_token = status == 401
     if not headers.get("holdfast-node"):
         if status == 307 and "location" in headers:  # A gateway's redirect, such as from http to https.
             kept = {"location": headers["location"], "holdfast-node": ""}
@@ -66,11 +74,11 @@ def classify(response: Response, cluster_id: str, has_prefix: bool) -> Reply:
         verdict = Verdict.NO_ROUTE
     elif status == 307:
         verdict = Verdict.REDIRECT
-    elif status in TRANSIENT or parsed is None:
+    elif status in _TRANSIENT or parsed is None or body.get("code") == "tls-required":
         verdict = Verdict.RETRYABLE
     else:
         verdict = Verdict.FINAL
-    return Reply(verdict, status, headers, body, reported, needs_token or body.get("reason") == "jwt-key")
+    return Reply(verdict, status, headers, body, reported, needs_token)
 
 
 def _parse(text: bytes) -> Json | None:

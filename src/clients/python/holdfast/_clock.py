@@ -37,9 +37,16 @@ def now() -> float:
     monotonic = _monotonic()
     if abs(time.time() - monotonic - ahead) <= _JUMP_SECONDS_MIN:
         return monotonic + missed
-    monotonic, wall = _read_both()
+    elapsed, offsets = advance((ahead, missed), *_read_both())
+    if offsets != (ahead, missed):
+        _offsets = offsets
+    return elapsed
+
+
+def advance(offsets: tuple[float, float], monotonic: float, wall: float) -> tuple[float, tuple[float, float]]:
+    """Returns the time at a reading of both clocks, and the offsets for the next reading."""
+    ahead, missed = offsets
     jump = wall - monotonic - ahead
     if abs(jump) > _JUMP_SECONDS_MIN:
-        missed += max(0, jump)
-        _offsets = ahead + jump, missed
-    return monotonic + missed
+        ahead, missed = ahead + jump, missed + max(0, jump)
+    return monotonic + missed, (ahead, missed)

@@ -61,9 +61,9 @@ class Credentials:
             self._supplier.refresh("", self._timeout)
         token = self._current()[2] if self._supplier is None else self._supplier.token
         reply = self._send_or_fall_back(token, send)
-        if not reply.needs_token:
+        if not _blames_token(reply):
             return reply
-        if self._supplier is not None and reply.status == 401:
+        if self._supplier is not None and reply.needs_token:
             self._supplier.refresh(token, self._timeout)
         fresh = self.load()[2] if self._supplier is None else self._supplier.token
         return reply if fresh == token else self._send_or_fall_back(fresh, send)
@@ -78,7 +78,7 @@ class Credentials:
         unverified, retry_at = self._unverified
         if fallback and token == unverified and time.monotonic() < retry_at:
             older = self._record(fallback, send(fallback))
-            if not older.needs_token:
+            if not _blames_token(older):
                 return older
             fallback = ""
         reply = self._record(token, send(token))
@@ -86,7 +86,7 @@ class Credentials:
             return reply
         self._unverified = token, time.monotonic() + _FALLBACK_SECONDS
         older = self._record(fallback, send(fallback)) if fallback else reply
-        return reply if older.needs_token else older
+        return reply if _blames_token(older) else older
 
     def _record(self, token: str, reply: Reply) -> Reply:
         if reply.status < 300 and reply.headers and token != self._accepted[0]:
@@ -130,6 +130,11 @@ class Credentials:
             return _check_token(_read_text(self._token_file), self._token_file)
         is_given = isinstance(self._token, str) and self._token.strip()
         return _check_token(str(self._token), "the value") if is_given else ""
+
+
+def _blames_token(reply: Reply) -> bool:
+    """The token file is cached, so it may already have a token with other permissions or another key."""
+    return reply.needs_token or reply.status == 403 or reply.body.get("reason") == "jwt-key"
 
 
 def _check_token(text: str, source: str) -> str:

@@ -8,7 +8,7 @@ import ssl
 import urllib.parse
 from typing import Iterable
 
-from ._classify import TRANSIENT, Unusable
+from ._classify import Unusable
 from ._errors import HoldfastError
 from ._http import Disconnected, NotHttp
 
@@ -64,7 +64,7 @@ def lacks_tls(error: Exception) -> bool:
 def explain_failure(origin: str, error: Exception) -> tuple[str, bool]:
     """Returns a description, and whether a retry would fail in the same way."""
     if isinstance(error, Unusable):
-        return str(error), not error.is_node and error.status not in TRANSIENT
+        return str(error), error.is_permanent
     if isinstance(error, ssl.SSLCertVerificationError):
         if error.verify_code == _EXPIRED_CODE:
             return f"the certificate of {origin} has expired: renew it on that node", True

@@ -12,12 +12,11 @@ import itertools
 import time
 from typing import Callable
 
+from ._backoff import hedge_seconds
 from ._concurrency import start_thread
 from ._errors import HoldfastError, Json
 from ._nodes import SessionNodes
 from ._transport import Abandoned
-
-_PAUSE_SECONDS_MIN = 0.5
 
 
 def hedged_keepalive(
@@ -28,7 +27,7 @@ def hedged_keepalive(
     is_over = False
 
     def next_hedge_at() -> float:
-        return time.monotonic() + max(_PAUSE_SECONDS_MIN, (deadline - time.monotonic()) / 3)
+        return time.monotonic() + hedge_seconds(deadline - time.monotonic())
 
     hedge_at = next_hedge_at()
 

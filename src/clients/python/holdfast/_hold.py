@@ -20,13 +20,13 @@ from ._concurrency import AwaitableEvent
 from ._errors import Json, expect_success, lost_error
 from ._events import Hooks, LockEvent, emit
 from ._fork import PerProcess, detect_fork
-from ._outcomes import CLOSED, CleanExit, SignalExit, outcome_of
+from ._loss import CLOSED, NOT_ACQUIRED, RELEASED, Loss
+from ._outcomes import has_term_failed, outcome_of
 from ._owners import Caller, Owner, Registry, current_caller, identify
 from ._pairing import Pair, PairedExit, pair_for
+from ._reports import delivery_of
 from ._runtime import Lifecycle, Runtime
 from ._session import Session
-
-_RELEASED = "it was released"
 
 registry: Registry[Hold] = Registry()
 
@@ -68,7 +68,7 @@ class Hold:
         """
         self._state = state
         self._grant: Grant | None = None
-        self._why: str | None = "it was not acquired"  # None exactly while the hold is valid.
+        self._why: Loss | None = NOT_ACQUIRED  # None exactly while the hold is valid.
         self._caller: Caller | None = None
         self._owner: Owner | None = None
         self._permits_owner: str | None = None  # For permits that one process of a named holder has.
@@ -91,23 +91,26 @@ class Hold:
         self._unreported: list[contextvars.Context] = []
 
     def __repr__(self) -> str:
-        return f"<Hold {self.name!r} fence={self.fence}: {self._why or 'held'}>"
+        return f"<Hold {self.name!r} fence={self.fence}: {self._why.message if self._why else 'held'}>"
 
     def check(self) -> None:
         """Raises LockLost if the hold is lost or released. Call it before a step that cannot be undone."""
         loss = self._loss()
         if loss is not None:
-            raise lost_error(self.name, loss)
+            raise lost_error(self.name, loss.message)
 
     def lose(self, why: str) -> None:
         """Marks the hold as lost. It must still be released."""
+        self._lose(Loss(why))
+
+    def _lose(self, why: Loss) -> None:
         if self._why is not None:
             return
         self._why = why
         self.lost.set()
         self._state.lost.set()
         if self._dependent is not None:
-            self._dependent.lose(why)
+            self._dependent._lose(why)
         if self._unreported:
             with contextlib.suppress(RuntimeError):  # Without a thread, the release reports the loss.
                 self._state.runtime.get().notifier.submit(functools.partial(self._report_end, why))
@@ -221,14 +224,14 @@ class Hold:
         assert self._grant is not None
         return self._grant.claim.id
 
-    def _loss(self) -> str | None:
+    def _loss(self) -> Loss | None:
         detect_fork()
         if self._why is None and self._grant is not None:
             loss = self._session.loss_of(self._grant.claim)
             if loss is None and self._guard is not None and not self._guard._is_left:
                 loss = self._guard._loss()
             if loss or (self.lost.is_set() and not self._is_asked_to_stop):
-                self.lose(loss or "`lost` was set")
+                self._lose(loss or Loss("`lost` was set"))
         return self._why
 
     def _depend_on(self, guard: Hold) -> None:
@@ -277,9 +280,9 @@ class Hold:
             self._permits_owner = None
         self._waited, self._granted_at = waited, time.monotonic()
         self._grant, self._why = grant, None
-        loss = grant.session.deliver(grant.claim, grant.max_hold_until, self.lose)
+        loss = grant.session.deliver(grant.claim, grant.max_hold_until, self._lose)
         if loss is not None:
-            raise lost_error(self.name, loss)
+            raise lost_error(self.name, loss.message)
         self.fence = view["fence"]
         emit(self._state.hooks.on_lock, LockEvent("granted", self.name, self.fence, waited))
         self._unreported.append(contextvars.copy_context())
@@ -301,12 +304,10 @@ class Hold:
         """Returns what the end of the hold's outermost `with` block reports, if anything."""
         if self._state.is_guard or error_type is GeneratorExit:
             return None
-        if error_type is CleanExit and self._job_key is not None:
-            error_type = SystemExit  # The job was not recorded, and will run again.
-        outcome = outcome_of(self._is_skipped, error_type, self._loss())
+        loss = self._loss()
         if self._state.target.is_campaign:
-            is_asked = self.lost.is_set() or error_type in (asyncio.CancelledError, SignalExit)
-            return outcome if outcome["outcome"] == "failed" and not is_asked else None
+            return {"outcome": "failed"} if has_term_failed(error_type, loss, self.lost.is_set()) else None
+        outcome = outcome_of(error_type, loss, is_job=self._job_key is not None, is_skipped=self._is_skipped)
         return outcome if self._job_key is None else {**outcome, "jobKey": self._job_key}
 
     def _stop(self) -> Release | None:
@@ -315,28 +316,27 @@ class Hold:
         with registry.mutex:
             if self._is_left or self._grant is None:
                 return None
-            self._is_left, loss, self._why = True, self._why, self._why or _RELEASED
+            self._is_left, loss, self._why = True, self._why, self._why or RELEASED
         self._state.last = self
         runtime, claim, outcome = self._state.runtime.get(), self._grant.claim, self._outcome
         runtime.releasing[self] = current_caller()
-        is_plain = outcome == {"outcome": "succeeded"} and self._state.target.overdue_after_ms is None
+        is_monitored = self._state.target.overdue_after_ms is not None
         # No release is sent for a named holder's lock, or after the client has been closed.
-        is_reported_apart = not claim.is_own or (loss == CLOSED and self._session.name is None)
-        report = outcome if is_reported_apart and not is_plain else None
+        is_released = claim.is_own and (loss != CLOSED or self._session.name is not None)
+        report = outcome if outcome and delivery_of(outcome, is_released, is_monitored) == "request" else None
         if report is not None and loss == CLOSED:
             runtime.reporting.add(self)
         self._unregister()
         return Release(self, loss, self._session.give_up(claim, outcome), report)
 
-    def _report_end(self, loss: str | None) -> None:
+    def _report_end(self, loss: Loss | None) -> None:
         try:
             context = self._unreported.pop()
         except IndexError:
             return
         kind: Literal["released", "lost"] = "released" if loss is None else "lost"
-        event = LockEvent(
-            kind, self.name, self.fence, self._waited, time.monotonic() - self._granted_at, loss
-        )
+        held, reason = time.monotonic() - self._granted_at, None if loss is None else loss.message
+        event = LockEvent(kind, self.name, self.fence, self._waited, held, reason)
         context.run(emit, self._state.hooks.on_lock, event)
 
 
@@ -419,7 +419,7 @@ class LockState:
 class Release:
     """The rest of a release after `Hold._stop`. Only `send` blocks."""
 
-    def __init__(self, hold: Hold, loss: str | None, is_needed: bool, outcome: Json | None) -> None:
+    def __init__(self, hold: Hold, loss: Loss | None, is_needed: bool, outcome: Json | None) -> None:
         self._hold, self._loss, self._is_needed = hold, loss, is_needed
         self._outcome = outcome  # Set if it needs a request of its own.
 
@@ -443,7 +443,7 @@ class Release:
         hold._session.record_final(body)
         # A forgotten claim was released by an earlier attempt.
         if status >= 400 and not body.get("forgotten"):
-            self._loss = self._loss or str(body.get("detail", status))
+            self._loss = self._loss or Loss(str(body.get("detail", status)))
             hold.lost.set()
         elif hold._owner is not None:
             hold._owner.remove(hold)
@@ -453,7 +453,7 @@ class Release:
         self._hold._report_end(self._loss)
         # An exception from the `with` block is more useful than the loss.
         if self._loss is not None and error_type is None:
-            raise lost_error(self._hold.name, self._loss)
+            raise lost_error(self._hold.name, self._loss.message)
 
 
 def _outside_stacklevel() -> int:

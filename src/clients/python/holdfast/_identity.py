@@ -11,14 +11,13 @@ from typing import Callable
 from ._concurrency import start_thread
 from ._endpoints import Addresses
 from ._errors import HoldfastError
+from ._survey import Survey, describe_mismatch
 
 REPLACED = "the cluster was replaced, for example by a restore"
 
 # A dead endpoint must not delay the first lock for long. A later response still counts for the next.
 _CHECK_SECONDS = 0.3
 _SURVEY_SECONDS_MAX = 10.0
-# How many times in a row an endpoint must report another cluster. A load balancer may have stray backends.
-_CONFIRMATIONS = 16
 
 
 class Cluster:
@@ -66,27 +65,22 @@ class Identity:
     def _survey(self) -> list[threading.Thread]:
         """Requests every configured endpoint's cluster ID, and adopts a new one that all responses have."""
         cluster, pending = self.cluster, set(self._addresses.given)
-        ids: dict[str, str] = {}
-        confirmed: set[str] = set()
+        survey = Survey()
 
         def query(origin: str) -> None:
-            for _ in range(_CONFIRMATIONS):
+            needs_more = True
+            while needs_more:
                 reported = ""
                 with contextlib.suppress(Exception):  # An endpoint that does not respond is no evidence.
                     reported = self._identify(origin)
                 if not reported or self.cluster is not cluster:
                     break
-                ids[origin] = reported
+                needs_more = survey.record(origin, reported, cluster.id)
                 self._first_ids.setdefault(origin, reported)
-                self._compare(dict(ids))
-                if cluster.id in ("", reported):
-                    break
-            else:
-                confirmed.add(origin)
+                self._compare(dict(survey.ids))
             pending.discard(origin)
             if not pending:
-                if confirmed:
-                    self._maybe_adopt(cluster, ids)
+                self._maybe_adopt(cluster, survey)
                 self._surveying_until = 0
 
         self._surveying_until = time.monotonic() + _SURVEY_SECONDS_MAX
@@ -95,15 +89,13 @@ class Identity:
     def _compare(self, ids: dict[str, str]) -> None:
         if any(self._first_ids.get(origin, reported) != reported for origin, reported in ids.items()):
             self._mismatch = None  # That endpoint has been restored, and the others will follow.
-        elif len(set(ids.values())) > 1:
-            origins = {reported: origin for origin, reported in ids.items()}
-            self._mismatch = " and ".join(f"{origin} of {reported}" for reported, origin in origins.items())
+        elif mismatch := describe_mismatch(ids):
+            self._mismatch = mismatch
 
-    def _maybe_adopt(self, old: Cluster, ids: dict[str, str]) -> None:
-        reported = set(ids.values())
-        is_new = len(reported) == 1 and old.id and old.id not in reported
-        if is_new and self._mismatch is None and old.replaced.acquire(blocking=False):
-            self.cluster, self._first_ids = Cluster(reported.pop()), ids
+    def _maybe_adopt(self, old: Cluster, survey: Survey) -> None:
+        successor = survey.successor(old.id)
+        if successor is not None and self._mismatch is None and old.replaced.acquire(blocking=False):
+            self.cluster, self._first_ids = Cluster(successor), survey.ids
             self._reset()
             for listener in list(old.listeners):
                 listener()

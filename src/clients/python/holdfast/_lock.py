@@ -18,6 +18,7 @@ from ._errors import HoldfastError, NotAcquired
 from ._events import FailedWait, Hooks, LockEvent, emit, emit_failed_wait
 from ._fork import PerProcess, detect_fork
 from ._hold import Hold, LockState, enclosing_blocks, registry
+from ._loss import NOT_ACQUIRED
 from ._owners import Caller, choose_owner, current_caller, named_owner, stack_of
 from ._pairing import Pair, PairedExit, pair_for
 from ._runtime import Runtime, closed_error
@@ -276,7 +277,7 @@ class _Call:
         """Returns true if the claim may still exist, and needs a release."""
         needs_release = self.acquisition.cancel()
         hold = self._hold
-        hold._why, hold._interrupt, hold._enclosing = hold._why or "it was not acquired", None, []
+        hold._why, hold._interrupt, hold._enclosing = hold._why or NOT_ACQUIRED, None, []
         hold._unregister()
         if hold._owner is not None and not needs_release:
             hold._owner.remove(hold)

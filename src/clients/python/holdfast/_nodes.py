@@ -16,6 +16,7 @@ import time
 import urllib.parse
 from typing import Any, Callable, Iterable
 
+from ._backoff import DEFAULT_TIMEOUT_SECONDS, REDIRECTS_MAX, backoff_seconds
 from ._classify import Reply, Unusable, Verdict
 from ._concurrency import start_thread, submitted_at
 from ._credentials import Credentials
@@ -30,7 +31,6 @@ from ._transport import ATTEMPT_SECONDS, Abandoned, Rerouted, Transport
 
 _SERVED_BY_ANY_NODE = ("/v1/cluster", "/v1/changes")
 _REPROBE_SECONDS = 0.2  # While requests fail, the unusable addresses are probed this often.
-_REDIRECTS_MAX = 5
 _DISCOVERY_SECONDS = 60.0
 
 
@@ -55,7 +55,7 @@ class Nodes:
         self._current: str | None = (
             None  # Where requests start: usually the leader. None after it has failed.
         )
-        self._timeout = 10.0 if timeout is None else timeout
+        self._timeout = DEFAULT_TIMEOUT_SECONDS if timeout is None else timeout
         self._uses_full_timeout = (
             timeout is not None
         )  # The nodes may be starting together with the application.
@@ -115,7 +115,7 @@ class Nodes:
             finally:
                 permits.put(None)
         except HoldfastError as error:
-            if error.code == "unavailable" and timeout is None:
+            if error.code == "unavailable" and timeout in (None, self._timeout):
                 self._outage = time.monotonic(), str(error)
             raise
 
@@ -130,12 +130,13 @@ class Nodes:
         cluster: Cluster | None,
         pool: Pool,
     ) -> tuple[int, Json]:
-        started, pause, redirects, routes = time.monotonic(), 0.05, 0, transport.routes
+        started, pauses, redirects, routes = time.monotonic(), 0, 0, transport.routes
         tried: set[str] = set()
         origin = self._pick(transport, tried, hedge)
         attempt_seconds = math.inf if request.path.endswith(":keepalive") else ATTEMPT_SECONDS + held
         permanently_failed: set[str] = set()
         is_all_refused, code = True, "unavailable"
+        rejection: Reply | None = None  # Returned unless another endpoint serves the request.
         while True:
             if stop is not None and stop():
                 raise Abandoned
@@ -147,6 +148,7 @@ class Nodes:
             else:
                 request.headers.pop("holdfast-pass-on", None)
             timeout = max(0.1, min(attempt_seconds, deadline - time.monotonic()))
+            retry_after_ms = 0
             try:
                 reply = transport.attempt(
                     pool, origin, request, cluster or self.identity.cluster, timeout, stop
@@ -157,8 +159,10 @@ class Nodes:
                     routes.probe_unusable()
                     return reply.status, reply.body
                 reason = reply.body.get("detail", f"{origin} responded with {reply.status}")
-                pause = max(pause, min(2, reply.body.get("retryAfterMs", 0) / 1000))
-                if reply.verdict is Verdict.REDIRECT and redirects < _REDIRECTS_MAX:
+                retry_after_ms = reply.body.get("retryAfterMs", 0)
+                if reply.is_permanent:
+                    rejection = reply
+                if reply.verdict is Verdict.REDIRECT and redirects < REDIRECTS_MAX:
                     redirects, self._has_responded = redirects + 1, True
                     origin, reason = _follow(transport, origin, reply, was_passed_on, deadline)
                     if reason is None or (not was_passed_on and time.monotonic() < deadline):
@@ -184,7 +188,10 @@ class Nodes:
                 self._current = None
             routes.probe_unusable(_REPROBE_SECONDS)
             redirects, now, known = 0, time.monotonic(), self._addresses.known
+            pause = backoff_seconds(pauses, retry_after_ms)
             is_late = now + pause >= deadline
+            if rejection is not None and (is_late or tried.issuperset(routes.candidates())):
+                return rejection.status, rejection.body
             # Before any node has ever responded, a failure is more likely a mistake than an outage.
             is_new = not self._has_responded
             if is_all_refused and (is_late or (is_new and not self._uses_full_timeout and now - started > 2)):
@@ -196,7 +203,7 @@ class Nodes:
                     code if is_new else "unavailable", f"no node completed the request: {reason}"
                 )
             time.sleep(pause)
-            origin, pause = self._pick(transport, tried), min(0.4, 2 * pause)
+            origin, pauses = self._pick(transport, tried), pauses + 1
 
     def _pick(self, transport: Transport, tried: set[str], hedge: int = 0) -> str:
         """Returns the leader if it is known, and otherwise the next candidate that is not in `tried`."""
@@ -274,7 +281,7 @@ class SessionNodes:
 
     def __init__(self, nodes: Nodes) -> None:
         self.cluster, self.follow_configuration = nodes.identity.cluster, nodes.follow_configuration
-        self._nodes = nodes
+        self._nodes, self.timeout = nodes, nodes._timeout
 
     def request(self, method: str, path: str, *args: Any, **options: Any) -> tuple[int, Json]:
         options["cluster"] = self.cluster

@@ -1,14 +1,11 @@
-"""Decides the one outcome that a `with` block reports to the cluster."""
+"""Decides the one outcome that a `with` block reports. See test/conformance/rules/outcomes.json."""
 
 from __future__ import annotations
 
-from ._errors import Json, NotRecorded
+import asyncio
 
-# How the reasons for a loss begin, if the hold was ended on purpose.
-MAX_HOLD = "its max_hold has elapsed"
-REVOKED = "an operator revoked it"
-CLOSED = "its client was closed"
-_CAUSES = {MAX_HOLD: "max-hold", REVOKED: "revoked", CLOSED: "shutdown"}
+from ._errors import Json, NotRecorded
+from ._loss import Loss
 
 
 class CleanExit(SystemExit):
@@ -19,12 +16,20 @@ class SignalExit(SystemExit):
     """Stands for `sys.exit(0)` in a signal handler, which leaves the interrupted work unfinished."""
 
 
-def outcome_of(is_skipped: bool, error_type: object, loss: str | None) -> Json:
+def outcome_of(error_type: object, loss: Loss | None, *, is_job: bool, is_skipped: bool) -> Json:
+    """A `once` job has been recorded exactly if it was due and has raised nothing."""
     if is_skipped:
         return {"outcome": "skipped"}
+    if is_job and error_type is None:
+        return {"outcome": "succeeded"}
     if loss is None:
-        return {"outcome": "succeeded" if error_type in (None, CleanExit) else "failed"}
-    cause = next((cause for reason, cause in _CAUSES.items() if loss.startswith(reason)), None)
-    if cause is None or error_type is NotRecorded:
+        return {"outcome": "succeeded" if error_type in (None, CleanExit) and not is_job else "failed"}
+    if loss.cause is None or error_type is NotRecorded:
         return {"outcome": "lost"}
-    return {"outcome": "terminated", "cause": cause}
+    return {"outcome": "terminated", "cause": loss.cause}
+
+
+def has_term_failed(error_type: object, loss: Loss | None, is_asked_to_stop: bool) -> bool:
+    """A leader that is stopped may raise anything."""
+    is_error = error_type not in (None, CleanExit, SignalExit, asyncio.CancelledError)
+    return is_error and loss is None and not is_asked_to_stop

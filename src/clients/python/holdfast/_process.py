@@ -7,6 +7,7 @@ import threading
 from ._concurrency import AwaitableEvent
 from ._fork import detect_fork, inherited_reason
 from ._hold import registry
+from ._loss import Loss
 
 _RELEASE_SECONDS = 2.0
 
@@ -33,7 +34,7 @@ def disown_holds() -> None:
     for caller, holds in list(inherited.items()):
         for hold in holds:
             state = hold._state
-            hold._why, hold._owner, hold._permits_owner = hold._why or inherited_reason(), None, None
+            hold._why, hold._owner, hold._permits_owner = hold._why or Loss(inherited_reason()), None, None
             hold._unreported.clear()
             # A thread that exists only in the parent may hold the mutex of an old event.
             hold.lost, state.lost, state.unpaired_exits = AwaitableEvent(), AwaitableEvent(), 0

@@ -24,8 +24,10 @@ from ._errors import HoldfastError, Json, expect_success
 from ._fork import in_child, inherited_reason
 from ._hedge import hedged_keepalive
 from ._identity import REPLACED
+from ._lease import deadline_of, lease_of
+from ._loss import CLOSED, EXPIRED, MAX_HOLD, Loss, hold_ended, revoked, session_ended
 from ._nodes import Nodes, SessionNodes
-from ._outcomes import CLOSED, MAX_HOLD, REVOKED
+from ._reports import REPORT_SECONDS
 
 # After one of these responses to a release, the claim holds nothing.
 _RELEASED = (200, 404, 409, 410)
@@ -37,7 +39,7 @@ class Session:
     def __init__(self, nodes: Nodes, fields: Json, name: str | None) -> None:
         self.name = name
         self.id = named_session_id(name) if name else str(uuid.uuid4())
-        self.end_reason: str | None = None
+        self.end_reason: Loss | None = None
         self.was_released = False  # Whether a process of this named holder has released everything.
         self.is_orphaned = False  # Set by a finalizer, which can neither block nor start a thread.
         self.claim_polls = threading.Semaphore(_CLAIM_POLLS_MAX)  # Limits a named holder's long polls.
@@ -49,7 +51,7 @@ class Session:
         self._unreleased: dict[str, Json | None] = {}
         self.releasing_holds: set[str] = set()  # Those of them that a shutdown waits for.
         self._is_retrying = self._is_closed = False
-        self._ended: dict[str, str] = {}  # Like `revokes`, from the last renewal, by claim ID.
+        self._ended: dict[str, Loss] = {}  # Like `revokes`, from the last renewal, by claim ID.
         self.revokes: dict[str, tuple[float, str]] = {}
         # A named holder's claims that this process gave up at their deadline. The cluster ends them shortly.
         self.elapsed: set[str] = set()
@@ -59,7 +61,7 @@ class Session:
         self._acks: list[int] = []
         sent, view = self._open(nodes, fields)
         self._ref = view["sessionRef"]
-        self._extend(sent, view)
+        self.lease = lease_of(sent, view)
         self.poller = ClaimPoller(self.nodes, self.id, view["revision"], self.end)
         _sessions.add(self)
         self.nodes.cluster.listeners[self._handle_replacement] = None
@@ -69,7 +71,7 @@ class Session:
             if name is None:
                 start_thread(self.poller.run, "poll")
         except BaseException:
-            self.end("its threads could not be started")
+            self.end(Loss("its threads could not be started"))
             raise
 
     def _open(self, nodes: Nodes, fields: Json) -> tuple[float, Json]:
@@ -85,16 +87,11 @@ class Session:
 
     def _handle_replacement(self) -> None:
         if os.getpid() == self._pid:
-            self.end(REPLACED)
-
-    def _extend(self, sent: float, view: Json) -> None:
-        # The lease counts from when the request was sent, because the cluster may have received it at once.
-        self.until: float = sent + view["leaseMs"] / 1000
-        self._renew_at: float = sent + view["renewAfterMs"] / 1000
+            self.end(Loss(REPLACED))
 
     @property
     def is_over(self) -> bool:
-        return self.end_reason is not None or now() >= self.until
+        return self.end_reason is not None or not self.lease.is_valid(now())
 
     @property
     def is_releasing(self) -> bool:
@@ -124,7 +121,7 @@ class Session:
             if self.end_reason is not None:
                 claim.lose(self.end_reason)
 
-    def deliver(self, claim: Claim, max_hold_until: float, on_loss: Callable[[str], None]) -> str | None:
+    def deliver(self, claim: Claim, max_hold_until: float, on_loss: Callable[[Loss], None]) -> Loss | None:
         """Starts reporting the claim's loss. Returns the reason instead if it is already lost."""
         with self._mutex:
             claim.limit(max_hold_until, MAX_HOLD)
@@ -135,12 +132,12 @@ class Session:
                     self._mutex.notify_all()
             return loss
 
-    def loss_of(self, claim: Claim) -> str | None:
+    def loss_of(self, claim: Claim) -> Loss | None:
         """Reads the clock itself, because the thread that watches the deadlines may not have run yet."""
         if claim.loss is not None:
             return claim.loss
         if self.is_over:
-            return self.end_reason or "its lease has expired"
+            return self.end_reason or EXPIRED
         return claim.until_reason if now() >= claim.until else None
 
     def remove(self, claim: Claim) -> None:
@@ -185,7 +182,9 @@ class Session:
         """Reports on a hold that is not released, on a best-effort basis."""
         if self.nodes.cluster.is_reported and os.getpid() == self._pid:
             with contextlib.suppress(HoldfastError):
-                self.nodes.request("POST", f"/v1/claims/{claim_id}:report", outcome, self.id, timeout=2)
+                self.nodes.request(
+                    "POST", f"/v1/claims/{claim_id}:report", outcome, self.id, timeout=REPORT_SECONDS
+                )
 
     def release_pending(self, timeout: float | None = 2) -> None:
         """Tries once to release each claim whose release is unconfirmed."""
@@ -215,20 +214,20 @@ class Session:
         try:
             self._enforce_deadlines()
         finally:  # Without this thread, a holder would not be notified in time.
-            self.end("an internal error stopped the client from watching its deadlines")
+            self.end(Loss("an internal error stopped the client from watching its deadlines"))
 
     def _enforce_deadlines(self) -> None:
         with self._mutex:
             while self.end_reason is None:
                 current = now()
                 if self.is_orphaned:
-                    self.end("its client is no longer referenced")
+                    self.end(Loss("its client is no longer referenced"))
                     return
-                if current >= self.until:
-                    self.end(f"its session was not renewed in time: {self._failure}")
+                if not self.lease.is_valid(current):
+                    self.end(Loss(f"its session was not renewed in time: {self._failure}"))
                     return
                 # At most a second, because the wait does not count the time that the machine is suspended.
-                wake_at = min(self.until, current + 1)
+                wake_at = min(self.lease.until, current + 1)
                 for claim in list(self._claims):
                     if current >= claim.until:
                         claim.lose(claim.until_reason)
@@ -237,15 +236,15 @@ class Session:
                 self._mutex.wait(max(0.001, wake_at - now()))
 
     def _renew_until_over(self) -> None:
-        while not self._stop.wait(max(0.01, self._renew_at - now())) and not self.is_over:
+        while not self._stop.wait(max(0.01, self.lease.renew_at - now())) and not self.is_over:
             try:
                 self._renew()
             except Exception as error:  # No failure ends the lease. Only the clock does.
-                self._failure, self._renew_at = str(error), now() + 0.05
+                self._failure, self.lease = str(error), self.lease._replace(renew_at=now() + 0.05)
                 continue
             self._start_retrying()
         if os.getpid() == self._pid:
-            self.end(f"its session was not renewed in time: {self._failure}")
+            self.end(Loss(f"its session was not renewed in time: {self._failure}"))
             if self.is_orphaned:
                 self.close()
             elif not self._is_closed or self.name is not None:
@@ -254,25 +253,25 @@ class Session:
     def _renew(self) -> None:
         sent = now()
         status, view = hedged_keepalive(
-            self.nodes, self._keepalive_path, {"seen": self._seen}, self.until - sent, self._stop.is_set
+            self.nodes, self._keepalive_path, {"seen": self._seen}, self.lease.until - sent, self._stop.is_set
         )
         if status in (404, 410):
             self.was_released |= view.get("ended", {}).get("reason") == "closed"
-            self.end(view.get("detail", "its session has ended"))
+            self.end(session_ended(view))
             return
         expect_success((status, view))
         self.nodes.follow_configuration(view.get("configurationIndex"))
         with self._mutex:
-            self._ended = {each["claimId"]: _describe_end(each) for each in view.get("ended", [])}
+            self._ended = {each["claimId"]: hold_ended(each) for each in view.get("ended", [])}
             self.revokes = {
-                each["claimId"]: (sent + each["leftMs"] / 1000, each["reason"])
+                each["claimId"]: (deadline_of(sent, each["leftMs"]), each["reason"])
                 for each in view.get("revokes", [])
             }
             claims = list(self._claims) if self._ended or self.revokes else []
             for claim in claims:
                 self._apply_renewal(claim)
             # Only now, so that the new lease never covers a hold that this response has ended.
-            self._extend(sent, view)
+            self.lease = self.lease.renewed(lease_of(sent, view), now())
             # `seen` lets the next client have the lock, so it advances only when no caller is still inside
             # an ended hold. A named holder cannot know that about its other processes.
             if self.name is None and not any(claim.id in self._ended for claim in claims):
@@ -282,7 +281,7 @@ class Session:
     def _apply_renewal(self, claim: Claim) -> None:
         if claim.id in self.revokes:
             until, reason = self.revokes[claim.id]
-            claim.limit(until, f"{REVOKED} ({reason})")
+            claim.limit(until, revoked(reason))
         if claim.id in self._ended:
             claim.lose(self._ended[claim.id])
 
@@ -299,7 +298,7 @@ class Session:
         self.elapsed.difference_update(each["claimId"] for each in view.get("ended", []))
         return [name for each in view.get("ended", []) for name in each.get("names", [])]
 
-    def end(self, reason: str) -> None:
+    def end(self, reason: Loss) -> None:
         """Ends the session in this process, and reports the loss of all its holds."""
         with self._mutex:
             self.end_reason = self.end_reason or reason
@@ -326,12 +325,6 @@ class Session:
             self.nodes.request("DELETE", f"/v1/sessions/{self.id}", timeout=2)
 
 
-def _describe_end(ended: Json) -> str:
-    if ended["reason"] == "revoked":
-        return f"{REVOKED} ({ended.get('note', '')})"
-    return MAX_HOLD if ended["reason"] == "max-hold" else f"the cluster ended it: {ended['reason']}"
-
-
 _sessions: weakref.WeakSet[Session] = weakref.WeakSet()
 
 
@@ -341,5 +334,5 @@ def _disown_sessions() -> None:
         session._mutex = (
             threading.Condition()
         )  # A thread that exists only in the parent may hold the old one.
-        session.end_reason = inherited_reason()
+        session.end_reason = Loss(inherited_reason())
         session.poller.disown()

@@ -1,7 +1,7 @@
 """Runs each test in a process of its own, because tests patch modules, handle signals and count threads.
 
 The processes share a temporary cluster and run ahead concurrently, since most of their time is spent waiting.
-The cluster needs a built checkout: `npm run build`.
+The cluster needs a built checkout: `npm run build`. Tests marked `pure` get neither a process nor a cluster.
 """
 
 import os
@@ -22,6 +22,10 @@ HANG_SECONDS = 180
 @pytest.fixture(scope="session", autouse=True)
 def processes(request):
     """Maps each selected test to the future of its process."""
+    items = [item for item in request.session.items if not item.get_closest_marker("pure")]
+    if not items:
+        yield {}
+        return
     with dev_cluster(COMMAND, nodes=3) as endpoints, ThreadPoolExecutor(8) as pool:
         environment = {**os.environ, "HOLDFAST_ENDPOINTS": ",".join(endpoints), "PYTHONPATH": str(PACKAGE)}
 
@@ -32,7 +36,7 @@ def processes(request):
                 command, env=environment, capture_output=True, text=True, timeout=HANG_SECONDS
             )
 
-        futures = {item: pool.submit(run, item) for item in request.session.items}
+        futures = {item: pool.submit(run, item) for item in items}
         yield futures
         for future in futures.values():
             future.cancel()
@@ -40,6 +44,8 @@ def processes(request):
 
 @pytest.hookimpl(tryfirst=True)
 def pytest_pyfunc_call(pyfuncitem):
+    if pyfuncitem.get_closest_marker("pure"):
+        return None
     process = pyfuncitem.funcargs["processes"][pyfuncitem].result()
     output = process.stdout + process.stderr
     if process.returncode != 0 or output:

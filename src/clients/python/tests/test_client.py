@@ -9,7 +9,6 @@ import contextvars
 import gc
 import inspect
 import itertools
-import json
 import logging
 import os
 import pickle
@@ -24,7 +23,6 @@ from concurrent.futures import ThreadPoolExecutor
 from datetime import timedelta
 
 from holdfast import Holdfast, HoldfastError, Leader, LockLost, NotAcquired, _clock, _http, testing
-from holdfast._classify import classify
 from holdfast.fencing import FenceError, FenceGuard
 
 PREFIX = f"scenario-{os.getpid()}/"
@@ -101,8 +99,8 @@ def test_no_descriptors():
     client = Holdfast()
     with client.lock(A) as hold:
         resource.setrlimit(resource.RLIMIT_NOFILE, (64, 64))
-        before, descriptors = client._session.until, []
-        while client._session.until == before and not hold.lost.wait(0.2):
+        before, descriptors = client._session.lease.until, []
+        while client._session.lease.until == before and not hold.lost.wait(0.2):
             with contextlib.suppress(OSError):
                 while True:
                     descriptors.append(os.dup(0))
@@ -603,29 +601,22 @@ def test_invalid_lengths():
                 sent.result()
 
 
-def test_classification():
-    """classifies responses"""
-    node = {"holdfast-node": "n1"}
-    ours, theirs = {**node, "holdfast-cluster": "ours"}, {**node, "holdfast-cluster": "theirs"}
-    for status, headers, body, has_prefix, expected in [
-        (200, ours, {}, False, ("FINAL", False)),
-        (200, node, {}, False, ("FINAL", False)),
-        (200, {}, {}, False, ("NOT_NODE", False)),
-        (307, {}, {}, False, ("NOT_NODE", False)),
-        (307, {"location": "https://gateway/v1/claims"}, {}, False, ("REDIRECT", False)),
-        (401, {}, {}, False, ("NOT_NODE", True)),
-        (404, {}, {"code": "not-found"}, True, ("NOT_NODE", False)),
-        (401, node, {"code": "unauthenticated"}, False, ("FINAL", True)),
-        (307, ours, {}, False, ("REDIRECT", False)),
-        (307, theirs, {}, False, ("OTHER_CLUSTER", False)),
-        (200, node, {"clusterId": "theirs"}, False, ("OTHER_CLUSTER", False)),
-        (421, ours, {"code": "wrong-cluster"}, False, ("OTHER_CLUSTER", False)),
-        (503, node, {"code": "no-leader"}, False, ("RETRYABLE", False)),
-        (404, node, {"code": "not-found"}, True, ("NO_ROUTE", False)),
-        (404, node, {"code": "not-found", "missing": "session"}, True, ("FINAL", False)),
-    ]:
-        reply = classify(_http.Response(status, headers, json.dumps(body).encode()), "ours", has_prefix)
-        assert (reply.verdict.name, reply.needs_token) == expected, (status, headers, body)
+def test_tls_required():
+    """tries the other endpoints after tls-required, and raises it if there is none"""
+    secured, send = "http://127.0.0.1:1", _http.Pool.send
+    rejection = _http.Response(426, {"holdfast-node": "n9"}, b'{"code":"tls-required"}')
+    _http.Pool.send = lambda pool, base, *rest: rejection if base == secured else send(pool, base, *rest)
+    with raises(HoldfastError, "tls-required"):
+        Holdfast(secured).lock(A).acquire()
+    with Holdfast(f"{secured},{os.environ['HOLDFAST_ENDPOINTS']}") as client, client.lock(A):
+        pass
+
+
+def test_loss_message():
+    """reports a hold that the application marks as lost as `lost`, whatever the message"""
+    with raises(LockLost, "revoked"), h.lock(A) as hold:
+        hold.lose("an operator revoked it")
+    assert hold._outcome == {"outcome": "lost"}
 
 
 async def test_release_capacity():

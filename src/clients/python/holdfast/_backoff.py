@@ -1,0 +1,16 @@
+"""How long a request pauses before a retry or a duplicate. See test/conformance/rules/retries.json."""
+
+from __future__ import annotations
+
+DEFAULT_TIMEOUT_SECONDS = 10.0
+REDIRECTS_MAX = 5
+
+
+def backoff_seconds(pauses: int, retry_after_ms: float, ceiling: float = 0.4) -> float:
+    """`pauses` is the number of the request's earlier ones."""
+    return max(min(0.025 * (1 << min(pauses, 16)), ceiling), min(2, retry_after_ms / 1000))
+
+
+def hedge_seconds(left: float) -> float:
+    """Returns the time until the next duplicate of a keepalive."""
+    return max(0.5, left / 3)

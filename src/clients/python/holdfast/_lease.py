@@ -1,0 +1,28 @@
+"""Client-side lease validity, in seconds on `_clock.now`. See test/conformance/rules/leases.json."""
+
+from __future__ import annotations
+
+from typing import NamedTuple
+
+from ._errors import Json
+
+
+class Lease(NamedTuple):
+    until: float
+    renew_at: float
+
+    def is_valid(self, now: float) -> bool:
+        return now < self.until
+
+    def renewed(self, granted: Lease, now: float) -> Lease:
+        """Never revives a lease. Nor does it shorten one, because the cluster does not."""
+        return Lease(max(self.until, granted.until), granted.renew_at) if self.is_valid(now) else self
+
+
+def lease_of(sent: float, grant: Json) -> Lease:
+    return Lease(deadline_of(sent, grant["leaseMs"]), deadline_of(sent, grant["renewAfterMs"]))
+
+
+def deadline_of(sent: float, left_ms: float) -> float:
+    """Counts from when the request was sent, because the cluster may have received it at once."""
+    return sent + left_ms / 1000

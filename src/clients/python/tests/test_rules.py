@@ -1,0 +1,152 @@
+"""Runs the cases that all client libraries share."""
+
+import json
+from pathlib import Path
+
+import pytest
+
+from holdfast import NotRecorded
+from holdfast._backoff import DEFAULT_TIMEOUT_SECONDS, REDIRECTS_MAX, backoff_seconds, hedge_seconds
+from holdfast._claims import Claim
+from holdfast._classify import classify
+from holdfast._clock import advance
+from holdfast._http import Response
+from holdfast._lease import deadline_of, lease_of
+from holdfast._loss import CLOSED, hold_ended, revoked
+from holdfast._outcomes import has_term_failed, outcome_of
+from holdfast._reports import REPORT_SECONDS, delivery_of, start_job_seconds
+from holdfast._survey import Survey, describe_mismatch
+
+pytestmark = pytest.mark.pure
+
+FOLDER = Path(__file__).resolve().parents[4] / "test" / "conformance" / "rules"
+CASES = [
+    (f"{path.stem}/{name}", case)
+    for path in sorted(FOLDER.glob("*.json"))
+    for name, cases in json.loads(path.read_bytes()).items()
+    for case in cases
+]
+RULES = {}
+
+
+def test_runs_every_rule():
+    assert set(RULES) == {name for name, _ in CASES}
+
+
+@pytest.mark.parametrize(("name", "case"), CASES, ids=[f"{name}: {case['name']}" for name, case in CASES])
+def test_rule(name, case):
+    assert RULES[name](case["given"]) == case["expect"]
+
+
+def rule(name):
+    return lambda run: RULES.setdefault(name, run)
+
+
+def ms(seconds):
+    return round(seconds * 1000)
+
+
+def reply_of(given):
+    text = json.dumps(given["body"]) if "body" in given else given["text"]
+    response = Response(given["status"], given["headers"], text.encode())
+    return classify(response, given.get("clusterId", ""), given.get("hasPrefix", False))
+
+
+def end_of(given):
+    """Returns the type of the work's exception, and the hold's loss."""
+    error_type, reason = (
+        {"threw": ValueError, "not-recorded": NotRecorded}.get(given["work"]),
+        given.get("loss"),
+    )
+    return error_type, CLOSED if reason == "closed" else reason and hold_ended({"reason": reason})
+
+
+@rule("responses/classify")
+def run_classify(given):
+    reply = reply_of(given)
+    return {"verdict": reply.verdict.name.lower().replace("_", "-"), "needsToken": reply.needs_token}
+
+
+@rule("retries/backoff")
+def run_backoff(given):
+    pause = backoff_seconds(given["pauses"], given.get("retryAfterMs", 0), given["ceilingMs"] / 1000)
+    return {"pauseMs": ms(pause)}
+
+
+@rule("retries/permanent")
+def run_permanent(given):
+    return {"isPermanent": reply_of(given).is_permanent}
+
+
+@rule("retries/hedge")
+def run_hedge(given):
+    return {"pauseMs": ms(hedge_seconds(given["leftMs"] / 1000))}
+
+
+@rule("retries/limits")
+def run_limits(_):
+    return {"timeoutMs": ms(DEFAULT_TIMEOUT_SECONDS), "redirectsMax": REDIRECTS_MAX}
+
+
+@rule("leases/lease")
+def run_lease(given):
+    first, *renewals = given["grants"]
+    lease = lease_of(first["sentAtMs"] / 1000, first)
+    for grant in renewals:
+        lease = lease.renewed(lease_of(grant["sentAtMs"] / 1000, grant), grant["receivedAtMs"] / 1000)
+    is_valid = lease.is_valid(given["nowMs"] / 1000)
+    return {"validUntilMs": ms(lease.until), "renewAtMs": ms(lease.renew_at), "isValid": is_valid}
+
+
+@rule("leases/revoke")
+def run_revoke(given):
+    claim = Claim("c", is_own=True)
+    for revoke in given["revokes"]:
+        claim.limit(deadline_of(revoke["sentAtMs"] / 1000, revoke["leftMs"]), revoked(""))
+    return {"untilMs": ms(claim.until)}
+
+
+@rule("leases/clock")
+def run_clock(given):
+    elapsed, offsets = 0, (0, 0)
+    for sample in given["samples"]:
+        elapsed, offsets = advance(offsets, sample["monotonicMs"] / 1000, sample["wallMs"] / 1000)
+    return {"elapsedMs": ms(elapsed)}
+
+
+@rule("clusters/adoption")
+def run_adoption(given):
+    survey, current_id = Survey(), given.get("clusterId", "")
+    for index, endpoint in enumerate(given["endpoints"]):
+        for reported in [each["clusterId"] for each in endpoint for _ in range(each["times"])]:
+            if not survey.record(str(index), reported, current_id):
+                break
+    return {"adopts": survey.successor(current_id)}
+
+
+@rule("clusters/mixed")
+def run_mixed(given):
+    ids = {str(index): reported for index, reported in enumerate(given["clusterIds"]) if reported}
+    return {"isMixed": describe_mismatch(ids) is not None}
+
+
+@rule("outcomes/work")
+def run_work(given):
+    is_job = given["work"] in ("skipped", "recorded", "not-recorded")
+    return outcome_of(*end_of(given), is_job=is_job, is_skipped=given["work"] == "skipped")
+
+
+@rule("outcomes/term")
+def run_term(given):
+    return {"reportsFailure": has_term_failed(*end_of(given), given.get("isAskedToStop", False))}
+
+
+@rule("reports/delivery")
+def run_delivery(given):
+    outcome = {key: given[key] for key in ("outcome", "jobKey") if key in given}
+    return {"via": delivery_of(outcome, not given.get("isNamedHolder"), given.get("isMonitored", False))}
+
+
+@rule("reports/timeouts")
+def run_timeouts(given):
+    return {"startJobMs": ms(start_job_seconds(given["timeoutMs"] / 1000)), "reportMs": ms(REPORT_SECONDS)}
