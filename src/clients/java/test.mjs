@@ -34,6 +34,7 @@ try {
     "-XX:ActiveProcessorCount=4",
     `-Djdk.net.hosts.file=${hosts}`,
     "-Dsun.net.inetaddr.ttl=-1",
+    `-Dholdfast.rules=${join(project, "../../../test/conformance/rules")}`,
     "-cp",
     [work, junit].join(delimiter),
     "org.junit.runner.JUnitCore",

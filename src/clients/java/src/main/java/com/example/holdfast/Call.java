@@ -11,8 +11,7 @@ import java.util.function.Consumer;
  */
 final class Call {
   static final long RETRY_MS = 200;
-
-  private static final int REDIRECTS_MAX = 5;
+  static final int REDIRECTS_MAX = 5;
 
   final Request request;
   final Scope scope;
@@ -29,7 +28,7 @@ final class Call {
   private String pendingAt;
   private String redirect;
   private int redirects;
-  private long pauseMs;
+  private int pauses;
   private HoldfastException failure;
   private boolean isRetried;
   /** Some endpoint has done more than refuse the connection. */
@@ -180,7 +179,7 @@ final class Call {
     } else {
       String detail = response.code().isEmpty() ? "status " + response.status : response.body.string("detail");
       failure = new UnavailableException(origin + ": " + detail, null);
-      isPermanent = response.hasCode("tls-required");
+      isPermanent = Verdict.isPermanent(response);
     }
     if (!Transport.isRefused(failure)) {
       hasListener = true;
@@ -194,10 +193,7 @@ final class Call {
       giveUp();
       return;
     }
-    // An election is usually over within five seconds.
-    pauseMs = Math.min(Math.max(2 * pauseMs, 25), Clock.now() - begun < 5_000 ? RETRY_MS : 1_000);
-    long requestedMs = response.hasCode("overloaded") ? Math.min(2_000, response.body.number("retryAfterMs")) : 0;
-    scope.after(Math.max(pauseMs, requestedMs), this::enqueue);
+    scope.after(Backoff.pauseMs(pauses++, Backoff.ceilingMs(Clock.now() - begun), response), this::enqueue);
   }
 
   /**

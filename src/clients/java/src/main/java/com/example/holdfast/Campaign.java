@@ -67,7 +67,7 @@ final class Campaign {
       thread.start();
       try {
         stopped.await();
-        if (!hasReturned.get() && !term.isCancelled() && hold.isValid()) {
+        if (WorkRun.hasTermFailed(!hasReturned.get(), hold.isValid(), term.isCancelled())) {
           hold.claim.outcome = Map.of("outcome", "failed");
         }
       } catch (InterruptedException e) {

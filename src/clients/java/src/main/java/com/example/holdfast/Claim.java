@@ -64,7 +64,7 @@ final class Claim {
   }
 
   /** The cause is that of the outcome {@code terminated}. */
-  void terminate(String cause, String why) {
+  private void terminate(String cause, String why) {
     if (!ended.isDone()) {
       ended.complete(LockLostException.of(name, why, null, cause));
     }
@@ -84,11 +84,9 @@ final class Claim {
     }
   }
 
-  void revoke(Revocation next) {
-    if (revocation == null || next.deadline < revocation.deadline) {
-      revocation = next;
-    }
-    limit(next.deadline, "revoked", "an operator revoked it (" + next.reason() + ")");
+  void revoke(long sent, Json revoke) {
+    revocation = Revocation.updated(revocation, sent, revoke);
+    limit(revocation.deadline, "revoked", "an operator revoked it (" + revocation.reason() + ")");
   }
 
   /** Reads the claim, long-polling for up to {@code pollMs} while it is waiting. */

@@ -16,25 +16,38 @@ final class Clock {
   private static LongSupplier wallMs = System::currentTimeMillis;
 
   private static final long START_NANOS = System.nanoTime();
-  private static long wallAheadMs = System.currentTimeMillis();
-  private static long missedMs;
+  private static final Clock SYSTEM = new Clock(System.currentTimeMillis());
 
-  private Clock() {}
+  private long wallAheadMs;
+  private long missedMs;
+
+  /** Takes the wall time at which the monotonic time is 0. */
+  Clock(long wallStartMs) {
+    wallAheadMs = wallStartMs;
+  }
 
   /** Returns milliseconds since an arbitrary start. */
   static synchronized long now() {
-    long elapsed = monotonicMs();
-    long jump = wallMs.getAsLong() - elapsed - wallAheadMs;
-    // A pause between the two readings looks like a jump, and would be counted twice.
-    while (Math.abs(jump) > JUMP_MS && monotonicMs() - elapsed > JUMP_MS / 2) {
-      elapsed = monotonicMs();
-      jump = wallMs.getAsLong() - elapsed - wallAheadMs;
-    }
-    if (Math.abs(jump) > JUMP_MS) {
-      wallAheadMs += jump;
-      missedMs += Math.max(0, jump);
-    }
-    return elapsed + missedMs;
+    long monotonic;
+    long wall;
+    do { // A pause between the two readings looks like a jump, and would be counted twice.
+      monotonic = monotonicMs();
+      wall = wallMs.getAsLong();
+    } while (SYSTEM.jumpAt(monotonic, wall) != 0 && monotonicMs() - monotonic > JUMP_MS / 2);
+    return SYSTEM.advance(monotonic, wall);
+  }
+
+  /** Returns the time at a reading of both clocks. */
+  long advance(long monotonic, long wall) {
+    long jump = jumpAt(monotonic, wall);
+    wallAheadMs += jump;
+    missedMs += Math.max(0, jump);
+    return monotonic + missedMs;
+  }
+
+  private long jumpAt(long monotonic, long wall) {
+    long jump = wall - monotonic - wallAheadMs;
+    return Math.abs(jump) > JUMP_MS ? jump : 0;
   }
 
   /** Rounds up, and limits the result to about 290 years, so that it can be added to a time. */

@@ -2,11 +2,9 @@ package com.example.holdfast;
 
 import java.util.HashMap;
 import java.util.HashSet;
-import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
-import java.util.function.Consumer;
 import java.util.function.Predicate;
 
 /**
@@ -17,8 +15,6 @@ final class ClusterIdCheck {
   private static final long FIRST_RESPONSE_MS = 2_000;
   /** Short, so that a dead endpoint does not delay the first lock for long. */
   private static final long OTHER_RESPONSES_MS = 300;
-  /** How many times in a row an endpoint must report another cluster. A load balancer may have stray backends. */
-  private static final int CONFIRMATIONS = 16;
 
   Identity current;
 
@@ -99,24 +95,21 @@ final class ClusterIdCheck {
     Scope scope = cluster.background.child();
     surveying = scope;
     Set<String> pending = new HashSet<>(nodes.given);
-    Map<String, String> ids = new LinkedHashMap<>();
-    Set<String> confirmed = new HashSet<>();
+    Survey survey = new Survey();
     for (String address : nodes.given) {
-      Predicate<Response> reportsOther = response -> {
+      Predicate<Response> record = response -> {
         if (response.reportedCluster().isEmpty() || current != before) {
           return false;
         }
-        handleReport(ids, address, response);
+        boolean needsMore = survey.record(address, response.reportedCluster(), before.id);
+        handleReport(survey, address, response);
         onReport.run();
-        return !before.id.isEmpty() && !before.id.equals(response.reportedCluster());
+        return needsMore;
       };
-      probeWhile(address, scope, CONFIRMATIONS, reportsOther, isConfirmed -> {
-        if (isConfirmed) {
-          confirmed.add(address);
-        }
+      probeWhile(address, scope, record, () -> {
         if (pending.remove(address) && pending.isEmpty()) {
-          if (current == before && !confirmed.isEmpty()) {
-            maybeAdopt(ids);
+          if (current == before) {
+            maybeAdopt(survey);
           }
           scope.finish(done);
         }
@@ -124,25 +117,23 @@ final class ClusterIdCheck {
     }
   }
 
-  /** Sends up to {@code count} probes in a row, and reports whether all responses passed the test. */
-  private void probeWhile(String address, Scope scope, int count, Predicate<Response> test, Consumer<Boolean> then) {
+  /** Sends one probe after another until a response fails the test. */
+  private void probeWhile(String address, Scope scope, Predicate<Response> test, Runnable then) {
     cluster.routes.send(address, Request.probe(), scope, response -> {
-      boolean hasPassed = test.test(response);
-      if (hasPassed && count > 1) {
-        probeWhile(address, scope, count - 1, test, then);
+      if (test.test(response)) {
+        probeWhile(address, scope, test, then);
       } else {
-        then.accept(hasPassed);
+        then.run();
       }
     });
   }
 
-  private void handleReport(Map<String, String> ids, String address, Response view) {
-    ids.put(address, view.reportedCluster());
+  private void handleReport(Survey survey, String address, Response view) {
     firstIds.putIfAbsent(address, view.reportedCluster());
-    if (!firstIds.entrySet().containsAll(ids.entrySet())) {
+    if (!firstIds.entrySet().containsAll(survey.ids.entrySet())) {
       mismatch = null; // An endpoint that changes its cluster has been restored, and the others will follow.
-    } else if (Set.copyOf(ids.values()).size() > 1) {
-      String message = "The endpoints belong to two clusters: " + ids + ". List the nodes of only one.";
+    } else if (survey.isMixed()) {
+      String message = "The endpoints belong to two clusters: " + survey.ids + ". List the nodes of only one.";
       mismatch = new HoldfastException("two-clusters", "", message, null);
     } else if (view.isOk()) {
       cluster.adoptMembers(view.body);
@@ -152,12 +143,12 @@ final class ClusterIdCheck {
     }
   }
 
-  private void maybeAdopt(Map<String, String> ids) {
-    Set<String> reported = Set.copyOf(ids.values());
+  private void maybeAdopt(Survey survey) {
     Identity old = current;
-    if (reported.size() == 1 && !old.id.isEmpty() && !reported.contains(old.id) && mismatch == null) {
-      current = new Identity(reported.iterator().next(), cluster.threads);
-      firstIds = ids;
+    String successor = survey.successor(old.id);
+    if (successor != null && mismatch == null) {
+      current = new Identity(successor, cluster.threads);
+      firstIds = survey.ids;
       nodes.forgetMembers();
       cluster.routes.reset();
       old.scope.close();

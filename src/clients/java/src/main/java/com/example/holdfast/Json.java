@@ -62,15 +62,23 @@ final class Json {
     return Map.copyOf(fields);
   }
 
-  List<Json> list(String key) {
-    Object items = get(key).value;
+  List<Json> list() {
     List<Json> list = new ArrayList<>();
-    if (items instanceof List) {
-      for (Object item : (List<?>) items) {
+    if (value instanceof List) {
+      for (Object item : (List<?>) value) {
         list.add(new Json(item));
       }
     }
     return list;
+  }
+
+  List<Json> list(String key) {
+    return get(key).list();
+  }
+
+  @Override
+  public String toString() {
+    return stringify(value);
   }
 
   /** Serializes maps, collections, strings, numbers, booleans and null. */

@@ -25,6 +25,15 @@ public final class LockLostException extends HoldfastException {
     return new LockLostException("Lock \"" + name + "\" was lost: " + why, cause, termination);
   }
 
+  /** Converts an element of {@code ended} in a keepalive's response. */
+  static LockLostException ofEnd(String name, Json end) {
+    String reason = end.string("reason");
+    if (reason.equals("revoked")) {
+      return of(name, "an operator revoked it (" + end.string("note") + ")", null, reason);
+    }
+    return of(name, "the cluster ended it (" + reason + ")", null, reason.equals("max-hold") ? reason : null);
+  }
+
   @Override
   LockLostException copy() {
     return new LockLostException(getMessage(), getCause(), termination);

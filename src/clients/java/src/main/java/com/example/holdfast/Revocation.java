@@ -8,9 +8,15 @@ public final class Revocation {
 
   private final String reason;
 
-  Revocation(String reason, long deadline) {
+  private Revocation(String reason, long deadline) {
     this.reason = reason;
     this.deadline = deadline;
+  }
+
+  /** Applies a revoke from a keepalive's response, which never extends the known one. That may be null. */
+  static Revocation updated(Revocation known, long sent, Json revoke) {
+    long deadline = sent + revoke.number("leftMs");
+    return known != null && known.deadline <= deadline ? known : new Revocation(revoke.string("reason"), deadline);
   }
 
   /**

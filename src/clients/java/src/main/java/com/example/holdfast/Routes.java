@@ -84,7 +84,7 @@ final class Routes {
   /** A gateway that routes only /v1/ responds itself to any other path. */
   private boolean mayBeStrayPath(String address, Response response) {
     return response.verdict == Verdict.NOT_NODE && !routeTo(address).hasWorkingPrefix
-        && !Verdict.needsToken(response) && !Verdict.TRANSIENT_STATUSES.contains(response.status);
+        && !Verdict.needsToken(response) && Verdict.isPermanent(response);
   }
 
   /** Calls back with null if a redirect to the target should be followed, and otherwise with the reason. */
@@ -153,8 +153,7 @@ final class Routes {
     if (response.verdict == Verdict.NOT_NODE) {
       route.ignoresPrefix = false; // A gateway may have been reconfigured.
       String why = address + " responded with " + response.status + ", but is not a Holdfast node";
-      boolean isTransient = Verdict.TRANSIENT_STATUSES.contains(response.status);
-      failed = Response.unavailable(why, isTransient ? null : new ProtocolException(why));
+      failed = Response.unavailable(why, Verdict.isPermanent(response) ? new ProtocolException(why) : null);
     } else if (response.verdict == Verdict.OTHER_CLUSTER) {
       route.respondedAt = NEVER;
       failed = Response.unavailable(address + " belongs to another cluster", null);

@@ -14,7 +14,6 @@ import java.util.function.Consumer;
  * lease; only the clock does. Confined to the loop, except for {@link #lapse}.
  */
 final class Session {
-  private static final long HEDGE_MIN_MS = 500;
   private static final int ACKS_MAX = 64;
 
   final Sessions client;
@@ -31,7 +30,7 @@ final class Session {
 
   private final String ref;
   private final List<Long> acks = new ArrayList<>();
-  private volatile long leaseEnd;
+  private volatile Lease lease;
   private volatile HoldfastException renewalFailure;
   private volatile HoldfastException endedBy;
   /** The last successful renewal, and when it was sent. */
@@ -52,7 +51,7 @@ final class Session {
     scope = client.scope.child();
     waiters = new Waiters(this);
     ref = opened.string("sessionRef");
-    leaseEnd = sent + opened.number("leaseMs");
+    lease = Lease.of(sent, opened);
     renewal = opened;
     renewalSent = sent;
   }
@@ -61,7 +60,7 @@ final class Session {
     Scope replacement = identity.scope.child(() -> end(ClusterIdCheck.replaced().error()));
     scope.child(replacement::close);
     deadlineTimer = scope.after(0, this::checkDeadlines);
-    scheduleRenewal(renewalSent + renewal.number("renewAfterMs"));
+    scheduleRenewal(lease.renewAt);
     cluster.discover(scope);
   }
 
@@ -88,7 +87,7 @@ final class Session {
 
   /** Returns why the session cannot be relied on, or null. Safe on any thread. */
   HoldfastException lapse() {
-    if (endedBy != null || Clock.now() < leaseEnd) {
+    if (endedBy != null || lease.isValid(Clock.now())) {
       return endedBy;
     }
     HoldfastException failure = renewalFailure;
@@ -126,7 +125,7 @@ final class Session {
     if (!isLive()) {
       return;
     }
-    long next = Math.min(leaseEnd, Clock.now() + 1_000);
+    long next = Math.min(lease.end, Clock.now() + 1_000);
     for (Claim claim : claims) {
       if (claim.deadline() < next && claim.loss() == null && !claim.ended.isDone()) {
         next = claim.deadline();
@@ -164,9 +163,9 @@ final class Session {
       long revision = acknowledgeable(response.body);
       isRenewalRequested |= revision > acknowledged; // Other clients are blocked until the acknowledgment arrives.
       acknowledged = Math.max(acknowledged, revision);
-      scheduleRenewal(sent + response.body.number("renewAfterMs"));
+      scheduleRenewal(lease.renewAt);
     }));
-    round.after(Math.max((leaseEnd - sent) / 3, HEDGE_MIN_MS), () -> {
+    round.after(Backoff.hedgeMs(lease.end - sent), () -> {
       recordFailure(call.failure());
       call.avoidPendingNode();
       keepAlive(round, true);
@@ -180,7 +179,7 @@ final class Session {
 
   private Call renew(long seen, boolean isHedge, Scope caller, Consumer<Response> then) {
     long sent = Clock.now();
-    long timeoutMs = Math.max(leaseEnd - sent, 2 * Call.RETRY_MS);
+    long timeoutMs = Math.max(lease.end - sent, 2 * Call.RETRY_MS);
     Request request = Request.post("/v1/sessions/" + id + ":keepalive", Map.of("seen", seen)).within(identity);
     return cluster.send(request.renewal(isHedge).timeout(timeoutMs), caller, response -> {
       // A late response neither revives the lease nor replaces a newer one.
@@ -202,8 +201,7 @@ final class Session {
       renewalFailure = null;
       // Losses come first: another thread must never see the longer lease without them.
       applyRenewal(claims);
-      // The lease counts from when the request was sent, because the cluster may have received it immediately.
-      leaseEnd = Math.max(leaseEnd, sent + renewal.number("leaseMs"));
+      lease = lease.renewed(Lease.of(sent, renewal), Clock.now());
       checkDeadlines();
       maybeFetchMembers();
     }
@@ -235,15 +233,11 @@ final class Session {
     for (Claim claim : affected) {
       Json revoke = revokes.get(claim.id);
       if (revoke != null) {
-        claim.revoke(new Revocation(revoke.string("reason"), renewalSent + revoke.number("leftMs")));
+        claim.revoke(renewalSent, revoke);
       }
       Json end = ends.get(claim.id);
-      if (end != null && end.string("reason").equals("revoked")) {
-        claim.terminate("revoked", "an operator revoked it (" + end.string("note") + ")");
-      } else if (end != null && end.string("reason").equals("max-hold")) {
-        claim.terminate("max-hold", "the cluster ended it (max-hold)");
-      } else if (end != null) {
-        claim.lose("the cluster ended it (" + end.string("reason") + ")", null);
+      if (end != null && !claim.ended.isDone()) {
+        claim.ended.complete(LockLostException.ofEnd(claim.name, end));
       }
     }
   }

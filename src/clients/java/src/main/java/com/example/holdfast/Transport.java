@@ -164,7 +164,7 @@ final class Transport {
     return text;
   }
 
-  private static Response decode(HttpReader.Message received) throws ProtocolException {
+  static Response decode(HttpReader.Message received) throws ProtocolException {
     String node = received.headers.getOrDefault("holdfast-node", "");
     if (node.isEmpty()) {
       Response foreign = new Response(received.status, Json.EMPTY);

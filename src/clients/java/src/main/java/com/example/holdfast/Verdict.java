@@ -16,7 +16,7 @@ enum Verdict {
   FINAL;
 
   /** These statuses say nothing about the request. 502 and 504 come from a proxy without a live node. */
-  static final Set<Integer> TRANSIENT_STATUSES = Set.of(408, 502, 503, 504);
+  private static final Set<Integer> TRANSIENT_STATUSES = Set.of(408, 502, 503, 504);
 
   /** The cluster ID is empty while it is unknown. */
   static Verdict of(Response response, String clusterId, boolean hasPrefix) {
@@ -37,6 +37,12 @@ enum Verdict {
     }
     boolean isTransient = TRANSIENT_STATUSES.contains(status) || response.hasCode("", "tls-required");
     return !response.isOk() && isTransient ? RETRYABLE : FINAL;
+  }
+
+  /** Returns true if a classified response suggests a misconfigured endpoint, at which every retry would fail. */
+  static boolean isPermanent(Response response) {
+    return response.verdict == NOT_NODE && !TRANSIENT_STATUSES.contains(response.status)
+        || response.hasCode("tls-required");
   }
 
   /** Returns true if another token may succeed, also at an authenticating proxy. */

@@ -5,10 +5,6 @@ import java.util.Map;
 
 /** One run of a function under a hold: starts its monitored job, and reports its outcome. Not for the loop. */
 final class WorkRun {
-  /** Limits how long monitoring can delay a job. */
-  private static final long START_MS = 3_000;
-  private static final long REPORT_MS = 2_000;
-
   Phase phase = Phase.WORKING;
 
   private final Hold hold;
@@ -37,13 +33,19 @@ final class WorkRun {
     return Map.of("outcome", "terminated", "cause", loss.termination);
   }
 
+  /** A leader that is stopped may throw anything. */
+  static boolean hasTermFailed(boolean hasThrown, boolean isHeld, boolean isAskedToStop) {
+    return hasThrown && isHeld && !isAskedToStop;
+  }
+
   /** Throws only if the hold is lost. A job that cannot be monitored still runs. */
   void start() {
     if (hold.request.overdueAfterMs == 0) {
       return;
     }
+    long timeoutMs = Reports.startJobMs(cluster.timeoutMs);
     Response response = cluster.nodes.hasNewNode
-        ? hold.post(":start-job", Map.of("overdueAfterMs", hold.request.overdueAfterMs), START_MS)
+        ? hold.post(":start-job", Map.of("overdueAfterMs", hold.request.overdueAfterMs), timeoutMs)
         : Response.unavailable("the cluster is older than 0.5.0", null);
     if (!response.isOk()) {
       cluster.threads.warn("The job \"" + hold.request + "\" runs unmonitored", response.error());
@@ -57,12 +59,13 @@ final class WorkRun {
       fields.put("jobKey", key);
     }
     Session session = hold.claim.session;
-    boolean isNotable = key != null || hold.request.overdueAfterMs > 0 || !fields.get("outcome").equals("succeeded");
-    if (session.client.named == null) {
+    Reports.Delivery delivery = Reports.deliveryOf(
+        fields.get("outcome"), key != null, session.client.named != null, hold.request.overdueAfterMs > 0);
+    if (delivery == Reports.Delivery.RELEASE) {
       hold.claim.outcome = fields;
-    } else if (isNotable && cluster.nodes.hasNewNode) {
+    } else if (delivery == Reports.Delivery.REQUEST && cluster.nodes.hasNewNode) {
       Request report = Request.post("/v1/claims/" + hold.claimId() + ":report", fields);
-      cluster.awaitUninterruptibly(report.session(session).timeout(REPORT_MS), session.client.closing);
+      cluster.awaitUninterruptibly(report.session(session).timeout(Reports.REPORT_MS), session.client.closing);
     }
   }
 }

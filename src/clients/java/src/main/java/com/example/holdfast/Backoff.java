@@ -1,0 +1,22 @@
+package com.example.holdfast;
+
+/** How long a request pauses before a retry or a duplicate. See test/conformance/rules/retries.json. */
+final class Backoff {
+  private Backoff() {}
+
+  /** Returns the pause after a failure, given the number of the request's earlier pauses. */
+  static long pauseMs(int pauses, long ceilingMs, Response failure) {
+    long requestedMs = failure.hasCode("overloaded") ? Math.min(2_000, failure.body.number("retryAfterMs")) : 0;
+    return Math.max(Math.min(25L << Math.min(pauses, 16), ceilingMs), requestedMs);
+  }
+
+  /** An election is usually over within five seconds. */
+  static long ceilingMs(long elapsedMs) {
+    return elapsedMs < 5_000 ? 200 : 1_000;
+  }
+
+  /** Returns the time until the next duplicate of a keepalive. */
+  static long hedgeMs(long leftMs) {
+    return Math.max(leftMs / 3, 500);
+  }
+}

@@ -1,0 +1,193 @@
+package com.example.holdfast;
+
+import static java.nio.charset.StandardCharsets.UTF_8;
+import static org.junit.Assert.assertEquals;
+
+import java.io.IOException;
+import java.net.ProtocolException;
+import java.nio.file.DirectoryStream;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.Collections;
+import java.util.List;
+import java.util.Locale;
+import java.util.Map;
+import java.util.Set;
+import java.util.TreeSet;
+import org.junit.Test;
+import org.junit.runner.RunWith;
+import org.junit.runners.Parameterized;
+
+/** Runs the cases that all client libraries share. It needs no cluster. */
+@RunWith(Parameterized.class)
+public final class RulesTest {
+  private static final Map<String, Rule> RULES = Map.ofEntries(
+      rule("responses/classify", RulesTest::classify),
+      rule("retries/backoff", RulesTest::backoff),
+      rule("retries/permanent", given -> Map.of("isPermanent", Verdict.isPermanent(responseOf(given)))),
+      rule("retries/hedge", given -> Map.of("pauseMs", Backoff.hedgeMs(given.number("leftMs")))),
+      rule("retries/limits", RulesTest::limits),
+      rule("leases/lease", RulesTest::lease),
+      rule("leases/revoke", RulesTest::revoke),
+      rule("leases/clock", RulesTest::clock),
+      rule("clusters/adoption", RulesTest::adoption),
+      rule("clusters/mixed", RulesTest::mixed),
+      rule("outcomes/work", RulesTest::work),
+      rule("outcomes/term", RulesTest::term),
+      rule("reports/delivery", RulesTest::delivery),
+      rule("reports/timeouts", RulesTest::timeouts));
+
+  private final Rule rule;
+  private final Json each;
+
+  private interface Rule {
+    Map<String, ?> run(Json given) throws IOException;
+  }
+
+  public RulesTest(String ruleName, String caseName, String text) {
+    rule = RULES.get(ruleName);
+    each = Json.parse(text);
+  }
+
+  @Parameterized.Parameters(name = "{0}: {1}")
+  public static List<Object[]> cases() throws IOException {
+    List<Object[]> cases = new ArrayList<>();
+    Set<String> names = new TreeSet<>();
+    Path folder = Path.of(System.getProperty("holdfast.rules"));
+    try (DirectoryStream<Path> paths = Files.newDirectoryStream(folder, "*.json")) {
+      for (Path path : paths) {
+        Json file = Json.parse(Files.readString(path));
+        for (String key : file.strings().keySet()) {
+          String name = path.getFileName().toString().replace(".json", "/") + key;
+          for (Json each : file.list(key)) {
+            names.add(name);
+            cases.add(new Object[] {name, each.string("name"), each.toString()});
+          }
+        }
+      }
+    }
+    assertEquals("the rules that the Java client runs", names, new TreeSet<>(RULES.keySet()));
+    return cases;
+  }
+
+  @Test
+  public void follows() throws IOException {
+    String actual = Json.stringify(rule.run(each.get("given")));
+    assertEquals(JsonParser.parse(each.get("expect").toString()), JsonParser.parse(actual));
+  }
+
+  private static Map.Entry<String, Rule> rule(String name, Rule rule) {
+    return Map.entry(name, rule);
+  }
+
+  private static Map<String, ?> classify(Json given) throws IOException {
+    Response response = responseOf(given);
+    return Map.of("verdict", nameOf(response.verdict), "needsToken", Verdict.needsToken(response));
+  }
+
+  private static Map<String, ?> backoff(Json given) {
+    Response failure = given.has("retryAfterMs")
+        ? new Response(503, Json.of(Map.of("code", "overloaded", "retryAfterMs", given.number("retryAfterMs"))))
+        : Response.silent("n1");
+    return Map.of("pauseMs", Backoff.pauseMs((int) given.number("pauses"), given.number("ceilingMs"), failure));
+  }
+
+  private static Map<String, ?> limits(Json given) {
+    return Map.of("timeoutMs", Cluster.DEFAULT_TIMEOUT_MS, "redirectsMax", Call.REDIRECTS_MAX);
+  }
+
+  private static Map<String, ?> lease(Json given) {
+    Lease lease = null;
+    for (Json grant : given.list("grants")) {
+      Lease granted = Lease.of(grant.number("sentAtMs"), grant);
+      lease = lease == null ? granted : lease.renewed(granted, grant.number("receivedAtMs"));
+    }
+    boolean isValid = lease.isValid(given.number("nowMs"));
+    return Map.of("validUntilMs", lease.end, "renewAtMs", lease.renewAt, "isValid", isValid);
+  }
+
+  private static Map<String, ?> revoke(Json given) {
+    Revocation revocation = null;
+    for (Json revoke : given.list("revokes")) {
+      revocation = Revocation.updated(revocation, revoke.number("sentAtMs"), revoke);
+    }
+    return Map.of("untilMs", revocation.deadline);
+  }
+
+  private static Map<String, ?> clock(Json given) {
+    Clock clock = new Clock(0);
+    long elapsedMs = 0;
+    for (Json sample : given.list("samples")) {
+      elapsedMs = clock.advance(sample.number("monotonicMs"), sample.number("wallMs"));
+    }
+    return Map.of("elapsedMs", elapsedMs);
+  }
+
+  private static Map<String, ?> adoption(Json given) {
+    Survey survey = new Survey();
+    List<Json> endpoints = given.list("endpoints");
+    for (int index = 0; index < endpoints.size(); index++) {
+      boolean needsMore = true;
+      for (Json reports : endpoints.get(index).list()) {
+        for (int i = 0; i < reports.number("times") && needsMore; i++) {
+          needsMore = survey.record("n" + index, reports.string("clusterId"), given.string("clusterId"));
+        }
+      }
+    }
+    return Collections.singletonMap("adopts", survey.successor(given.string("clusterId")));
+  }
+
+  private static Map<String, ?> mixed(Json given) {
+    Survey survey = new Survey();
+    for (Json id : given.list("clusterIds")) {
+      if (!id.string().isEmpty()) {
+        survey.record("n" + survey.ids.size(), id.string(), "");
+      }
+    }
+    return Map.of("isMixed", survey.isMixed());
+  }
+
+  private static Map<String, ?> work(Json given) {
+    String work = given.string("work");
+    WorkRun.Phase phase = work.equals("skipped") ? WorkRun.Phase.SKIPPED
+        : work.endsWith("recorded") ? WorkRun.Phase.RECORDING : WorkRun.Phase.WORKING;
+    Exception error = Set.of("threw", "not-recorded").contains(work) ? new Exception(work) : null;
+    return WorkRun.outcomeOf(phase, given.has("loss") ? lossOf(given.string("loss")) : null, error);
+  }
+
+  private static Map<String, ?> term(Json given) {
+    boolean hasThrown = given.string("work").equals("threw");
+    boolean hasFailed = WorkRun.hasTermFailed(hasThrown, !given.has("loss"), given.isTrue("isAskedToStop"));
+    return Map.of("reportsFailure", hasFailed);
+  }
+
+  private static Map<String, ?> delivery(Json given) {
+    return Map.of("via", nameOf(Reports.deliveryOf(
+        given.string("outcome"), given.has("jobKey"), given.isTrue("isNamedHolder"), given.isTrue("isMonitored"))));
+  }
+
+  private static Map<String, ?> timeouts(Json given) {
+    return Map.of("startJobMs", Reports.startJobMs(given.number("timeoutMs")), "reportMs", Reports.REPORT_MS);
+  }
+
+  private static Response responseOf(Json given) throws ProtocolException {
+    HttpReader.Message message = new HttpReader.Message();
+    message.status = (int) given.number("status");
+    message.headers = given.get("headers").strings();
+    message.body = (given.has("body") ? given.get("body").toString() : given.string("text")).getBytes(UTF_8);
+    Response response = Transport.decode(message);
+    response.verdict = Verdict.of(response, given.string("clusterId"), given.isTrue("hasPrefix"));
+    return response;
+  }
+
+  private static LockLostException lossOf(String reason) {
+    return reason.equals("closed")
+        ? LockLostException.of("a", reason, HoldfastException.closed())
+        : LockLostException.ofEnd("a", Json.of(Map.of("reason", reason)));
+  }
+
+  private static String nameOf(Enum<?> value) {
+    return value.name().toLowerCase(Locale.ROOT).replace('_', '-');
+  }
+}
