@@ -43,6 +43,11 @@ func classify(r response, clusterID string, hasPrefix bool) (v verdict, needsTok
 	return final, needsToken
 }
 
+// isPermanent reports whether a classified response suggests a misconfigured endpoint, at which every retry would fail in the same way.
+func (r response) isPermanent() bool {
+	return r.verdict == notNode && !isTransientStatus(r.status) || r.Code == "tls-required"
+}
+
 func isTransientStatus(status int) bool { return slices.Contains([]int{408, 502, 503, 504}, status) }
 
 // exchange sends the request to one address, classifies the response, and records what it shows about the address. It returns an error,

@@ -26,14 +26,18 @@ func (c *clock) now() time.Duration {
 	c.mutex.Lock()
 	defer c.mutex.Unlock()
 	now := time.Now()
-	elapsed := now.Sub(c.start)
-	ahead := wallTimeOf(now).Sub(c.start.Round(0)) - elapsed
+	return c.advance(now.Sub(c.start), wallTimeOf(now).Sub(c.start.Round(0)))
+}
+
+// advance takes the time since the start on both clocks. The caller holds the mutex.
+func (c *clock) advance(monotonic, wall time.Duration) time.Duration {
+	ahead := wall - monotonic
 	// Smaller differences come from the clocks' resolution. They count once they have added up.
 	if jump := ahead - c.ahead; jump.Abs() > 50*time.Millisecond {
 		c.ahead = ahead
 		c.missed += max(0, jump)
 	}
-	return elapsed + c.missed
+	return monotonic + c.missed
 }
 
 // joined returns a copy of ctx that also ends when other does, with the same cause.

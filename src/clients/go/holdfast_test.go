@@ -438,7 +438,7 @@ func TestAloneLeaseCountsFromTheRequest(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if left := s.until - client.clock.now(); left > time.Minute-late {
+	if left := s.lease.until - client.clock.now(); left > time.Minute-late {
 		t.Errorf("the lease goes on for %v", left)
 	}
 }

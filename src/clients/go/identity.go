@@ -12,9 +12,6 @@ import (
 // checkTimeout is short, so that a dead endpoint does not delay the first lock for long.
 const checkTimeout = 300 * time.Millisecond
 
-// confirmations is how many times in a row an endpoint must report another cluster. A load balancer may have stray backends.
-const confirmations = 16
-
 const replacedDetail = "the cluster was replaced, for example by a restore"
 
 // identity is one cluster. A session belongs to the one in which it was opened.
@@ -52,7 +49,7 @@ func (n *nodes) checkCluster(ctx context.Context) (hasResponded bool, err error)
 		}
 	}
 	n.mutex.Lock()
-	done := n.survey()
+	done := n.startSurvey()
 	n.mutex.Unlock()
 	sleepUnless(ctx, checkTimeout, done)
 	n.mutex.Lock()
@@ -73,66 +70,59 @@ func (n *nodes) checkNotMixed() error {
 
 func (n *nodes) maybeSurvey() {
 	if n.surveys == 0 {
-		n.survey()
+		n.startSurvey()
 	}
 }
 
-// survey requests the cluster ID of every configured endpoint, and adopts a new one if all that respond agree on it.
-func (n *nodes) survey() chan struct{} {
+// startSurvey requests the cluster ID of every configured endpoint, and adopts a new one if all that respond agree on it.
+func (n *nodes) startSurvey() chan struct{} {
 	ctx, cluster, done := n.background, n.cluster, make(chan struct{})
-	ids := map[string]string{} // By endpoint.
+	reports := newSurvey()
 	var all sync.WaitGroup
-	isConfirmed := false
-	reportsOther := func(address string) bool {
+	query := func(address string) (needsMore bool) {
 		view, _ := n.exchange(ctx, address, probeRequest, attemptTimeout)
 		n.mutex.Lock()
 		defer n.mutex.Unlock()
 		if view.reportedCluster() == "" || n.cluster != cluster {
 			return false
 		}
-		n.handleReport(ids, address, view)
-		return cluster.id != "" && cluster.id != view.reportedCluster()
+		needsMore = reports.record(address, view.reportedCluster(), cluster.id)
+		n.handleReport(reports, address, view)
+		return needsMore
 	}
 	n.surveys++
 	for _, address := range n.given {
 		all.Add(1)
 		go func(address string) {
 			defer all.Done()
-			for i := 0; i < confirmations; i++ {
-				if !reportsOther(address) {
-					return
-				}
+			for query(address) {
 			}
-			n.mutex.Lock()
-			defer n.mutex.Unlock()
-			isConfirmed = true
 		}(address)
 	}
 	go func() {
 		all.Wait()
 		n.mutex.Lock()
 		defer n.mutex.Unlock()
-		if n.surveys--; isConfirmed && ctx.Err() == nil && n.cluster == cluster {
-			n.maybeAdopt(ids)
+		if n.surveys--; ctx.Err() == nil && n.cluster == cluster {
+			n.maybeAdopt(reports)
 		}
 		close(done)
 	}()
 	return done
 }
 
-func (n *nodes) handleReport(ids map[string]string, address string, view response) {
-	id := view.reportedCluster()
-	if ids[address] = id; n.firstIDs[address] == "" {
-		n.firstIDs[address] = id
+func (n *nodes) handleReport(reports *survey, address string, view response) {
+	if n.firstIDs[address] == "" {
+		n.firstIDs[address] = view.reportedCluster()
 	}
-	for other, otherID := range ids {
-		if otherID != n.firstIDs[other] { // An endpoint that changes its cluster has been restored, and the others will follow.
+	for each, id := range reports.ids {
+		if id != n.firstIDs[each] { // An endpoint that changes its cluster has been restored, and the others will follow.
 			n.mismatch = nil
 			return
-		} else if otherID != id {
-			both := other + " in " + otherID + " and " + address + " in " + id
-			n.mismatch = &Error{Code: "two-clusters", Detail: "the endpoints belong to two clusters, " + both + ": list the nodes of only one"}
 		}
+	}
+	if err := reports.mismatch(); err != nil {
+		n.mismatch = err
 	}
 	if n.mismatch == nil && view.verdict == final {
 		if n.adoptMembers(view.Members); n.leader == "" { // Do not start with an endpoint that may be dead.
@@ -141,19 +131,13 @@ func (n *nodes) handleReport(ids map[string]string, address string, view respons
 	}
 }
 
-func (n *nodes) maybeAdopt(ids map[string]string) {
-	next := ""
-	for _, id := range ids {
-		if id == n.cluster.id || next != "" && id != next {
-			return
-		}
-		next = id
-	}
-	if next == "" || n.cluster.id == "" || n.mismatch != nil {
+func (n *nodes) maybeAdopt(reports *survey) {
+	next := reports.successor(n.cluster.id)
+	if next == "" || n.mismatch != nil {
 		return
 	}
 	n.cluster.replace()
-	n.cluster, n.firstIDs, n.routes, n.detour = newIdentity(next), ids, map[string]*route{}, nil
+	n.cluster, n.firstIDs, n.routes, n.detour = newIdentity(next), reports.ids, map[string]*route{}, nil
 	n.known, n.members, n.leader, n.term = n.given, nil, "", 0
 	signal(n.rediscover)
 }

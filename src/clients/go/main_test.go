@@ -1,12 +1,14 @@
 package holdfast
 
 import (
+	"flag"
 	"fmt"
 	"math/rand"
 	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 )
@@ -19,9 +21,12 @@ const supervisor = `const node = require("node:child_process").spawn(process.exe
 process.stdin.resume().on("end", () => node.kill("SIGKILL"));`
 
 // TestMain runs the tests against a node of this checkout, which must be built. The node accepts anonymous requests over HTTP, and tokens
-// over TLS. The rules for all clients are tested in test/conformance.
+// over TLS. `go test -run TestRules` needs no node, and starts none.
 func TestMain(m *testing.M) {
-	if err := runWithNode(m); err != nil {
+	flag.Parse()
+	if regexp.MustCompile(`^\^?TestRules[^|]*$`).MatchString(flag.Lookup("test.run").Value.String()) {
+		m.Run()
+	} else if err := runWithNode(m); err != nil {
 		fmt.Fprintln(os.Stderr, "cannot start a node; run `npm run build` first:", err)
 		os.Exit(1)
 	}

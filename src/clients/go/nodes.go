@@ -53,7 +53,7 @@ func newNodes(options Options) (*nodes, error) {
 	}
 	n.background, n.stopBackground = context.WithCancel(context.Background())
 	if !n.hasTimeout {
-		n.timeout = 10 * time.Second
+		n.timeout = defaultTimeout
 	}
 	if err := n.configure(options); err != nil {
 		return nil, err

@@ -3,6 +3,7 @@ package holdfast
 import (
 	"context"
 	"slices"
+	"time"
 )
 
 // Note returns the note that the previous holder left, or the last one written through this lock. After LockAll, it is that of the first
@@ -66,7 +67,11 @@ func (l *Lock) write(name, text string, body map[string]any) error {
 
 // post sends a request on the held claim, and marks the lock as lost if the response shows that it is.
 func (l *Lock) post(ctx context.Context, verb string, body map[string]any) (response, error) {
-	r := request{method: "POST", path: "/v1/claims/" + l.claim + verb, session: l.session.id, body: body}
+	return l.postWithin(ctx, l.session.client.nodes.timeout, verb, body)
+}
+
+func (l *Lock) postWithin(ctx context.Context, timeout time.Duration, verb string, body map[string]any) (response, error) {
+	r := request{method: "POST", path: "/v1/claims/" + l.claim + verb, session: l.session.id, body: body, timeout: timeout}
 	result, err := l.session.request(ctx, r)
 	if slices.Contains([]string{"claim-lost", "claim-ended", "session-expired"}, result.Code) {
 		l.lose(err)

@@ -6,12 +6,7 @@ import (
 	"time"
 )
 
-const (
-	overdueAfterMax = 400 * 24 * time.Hour
-	// startJobTimeout limits how long monitoring can delay a job.
-	startJobTimeout = 3 * time.Second
-	reportTimeout   = 2 * time.Second
-)
+const overdueAfterMax = 400 * 24 * time.Hour
 
 var errPanicked = errors.New("the work panicked")
 
@@ -32,13 +27,13 @@ type workRun struct {
 func outcomeOf(run workRun, loss, err error, wasAskedToStop bool) (outcome, cause string) {
 	var ended *termination
 	switch {
-	case run.isTerm && (err == nil || wasAskedToStop):
+	case run.isTerm && (err == nil || wasAskedToStop || errors.Is(loss, ErrLost)):
 		return "", ""
 	case run.isTerm:
 		return "failed", ""
 	case run.isSkipped:
 		return "skipped", ""
-	case run.isRecording && errors.Is(err, ErrLost):
+	case run.isRecording && err != nil && (errors.Is(err, ErrLost) || errors.Is(loss, ErrLost)):
 		return "lost", ""
 	case run.isRecording || !errors.Is(loss, ErrLost):
 		if err != nil {
@@ -76,9 +71,10 @@ func (l *Lock) startJob(ctx context.Context) error {
 	}
 	c, err := l.session.client, errors.New("the cluster is older than 0.5.0")
 	if c.nodes.hasNewNode.Load() {
-		limited, cancel := context.WithTimeout(ctx, startJobTimeout)
+		timeout := startJobTimeout(c.nodes.timeout)
+		limited, cancel := context.WithTimeout(ctx, timeout) // Also counts the time behind other requests.
 		defer cancel()
-		_, err = l.post(limited, ":start-job", map[string]any{"overdueAfterMs": l.spec.overdueAfter.Milliseconds()})
+		_, err = l.postWithin(limited, timeout, ":start-job", map[string]any{"overdueAfterMs": l.spec.overdueAfter.Milliseconds()})
 	}
 	if err != nil && l.Err() == nil {
 		c.warn(ctx, "holdfast: the job "+l.name+" runs unmonitored", err)
@@ -98,9 +94,10 @@ func (l *Lock) report(outcome, cause, key string) {
 	if key != "" {
 		fields["jobKey"] = key
 	}
-	if c := l.session.client; !c.isNamed() {
+	c := l.session.client
+	if via := deliveryOf(outcome, key, c.isNamed(), l.spec.overdueAfter != nil); via == withRelease {
 		l.outcome.Store(&fields)
-	} else if c.nodes.hasNewNode.Load() && (outcome != "succeeded" || key != "" || l.spec.overdueAfter != nil) {
+	} else if via == byRequest && c.nodes.hasNewNode.Load() {
 		r := request{method: "POST", path: "/v1/claims/" + l.claim + ":report", session: l.session.id, body: fields, timeout: reportTimeout}
 		_, _ = l.session.request(context.Background(), r)
 	}

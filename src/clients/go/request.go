@@ -13,8 +13,6 @@ import (
 	"time"
 )
 
-const redirectsMax = 5
-
 type request struct {
 	method, path string
 	session      string
@@ -36,7 +34,7 @@ func (r request) isCall() bool { return r.held == 0 && !r.isRenewal && !r.isDire
 // retries is the state of one request across its attempts.
 type retries struct {
 	begun, end  time.Time
-	pause       time.Duration
+	pauses      int
 	redirects   int
 	failure     error           // The most informative failure so far.
 	tried       map[string]bool // In this round.
@@ -68,7 +66,7 @@ func (n *nodes) hedged(ctx context.Context, r request) (response, error) {
 				}
 			}
 		}(r)
-		pause := max(r.timeout/3, 500*time.Millisecond)
+		pause := hedgePause(r.timeout)
 		timer := time.NewTimer(pause)
 		if r.timeout -= pause; r.timeout <= 0 {
 			timer.Stop()
@@ -271,22 +269,16 @@ func (s *retries) recordFailure(origin string, result response, err error) time.
 		}
 		s.isPermanent[origin] = isPermanent
 	case err != nil:
-		s.failure, s.isPermanent[origin] = err, result.verdict == notNode && !isTransientStatus(result.status)
+		s.failure, s.isPermanent[origin] = err, result.isPermanent()
 	default:
-		s.failure, s.isPermanent[origin] = fmt.Errorf("%s: %s", origin, result.Detail), result.Code == "tls-required"
+		s.failure, s.isPermanent[origin] = fmt.Errorf("%s: %s", origin, result.Detail), result.isPermanent()
 	}
 	if errors.Is(err, errAbandoned) {
 		return 0
 	}
-	longest := time.Second
-	if time.Since(s.begun) < 5*time.Second { // An election is usually over by then.
-		longest = retryPause
-	}
-	s.pause = min(max(2*s.pause, 25*time.Millisecond), longest)
-	if result.Code == "overloaded" {
-		return max(s.pause, min(2*time.Second, milliseconds(result.RetryAfterMs)))
-	}
-	return s.pause
+	pause := backoffPause(s.pauses, backoffCeiling(time.Since(s.begun)), result)
+	s.pauses++
+	return pause
 }
 
 // isFutile detects a misconfiguration before any node has responded: all endpoints fail permanently, or nothing has listened for two

@@ -26,9 +26,9 @@ type session struct {
 	renew   chan struct{} // Requests an early renewal.
 
 	mutex       sync.Mutex
-	until       time.Duration // The end of the lease, on the client's clock.
-	failure     error         // Why the last renewal failed.
-	renewal     response      // The last renewal, which was sent at renewalSent.
+	lease       lease
+	failure     error    // Why the last renewal failed.
+	renewal     response // The last renewal, which was sent at renewalSent.
 	renewalSent time.Duration
 	claims      int64
 	acks        []int64
@@ -81,13 +81,13 @@ func (c *Client) startSession(id string, cluster *identity, sent time.Duration, 
 	s := &session{
 		client: c, id: id, ref: opened.SessionRef, cluster: cluster,
 		wake: make(chan struct{}, 1), renew: make(chan struct{}, 1),
-		until: sent + milliseconds(opened.LeaseMs), failure: errPaused,
+		lease: leaseOf(sent, opened), failure: errPaused,
 		locks: map[*Lock]struct{}{}, pending: map[string]*Lock{}, reported: map[string]error{},
 		waiters: waiters{waiting: map[*Lock]struct{}{}},
 	}
 	s.ctx, s.cancel = context.WithCancelCause(c.ctx)
 	c.run(s.enforceDeadlines)
-	c.run(func() { s.keepAlive(sent + milliseconds(opened.RenewAfterMs)) })
+	c.run(func() { s.keepAlive(leaseOf(sent, opened).renewAt) })
 	c.run(func() { c.nodes.discover(s.ctx) })
 	return s
 }
@@ -170,7 +170,7 @@ func (s *session) isLive() bool {
 func (s *session) isLiveLocked(now time.Duration) bool {
 	if s.ctx.Err() == nil && s.cluster.ctx.Err() != nil {
 		s.endLocked(replacedError())
-	} else if s.ctx.Err() == nil && now >= s.until {
+	} else if s.ctx.Err() == nil && !s.lease.isValid(now) {
 		s.endLocked(fmt.Errorf("the session was not renewed in time: %w", s.failure))
 	}
 	return s.ctx.Err() == nil
@@ -194,7 +194,7 @@ func (s *session) checkDeadlines() time.Duration {
 		return 0
 	}
 	// At most a second, because timers do not advance while the machine is suspended.
-	next := min(s.until, now+time.Second)
+	next := min(s.lease.until, now+time.Second)
 	for l := range s.locks {
 		if now >= l.until {
 			l.lose(l.untilCause)
@@ -222,7 +222,7 @@ func (s *session) keepAlive(due time.Duration) {
 			due = s.client.clock.now() + retryPause/2
 			continue
 		}
-		due = sent + milliseconds(renewal.RenewAfterMs)
+		due = leaseOf(sent, renewal).renewAt
 		if upTo := s.acknowledgeable(renewal); upTo > seen {
 			seen, due = upTo, 0 // Other clients are blocked until the acknowledgment arrives.
 		}
@@ -242,7 +242,7 @@ func (s *session) isUnknown(ctx context.Context) bool {
 func (s *session) sendRenewal(ctx context.Context, seen int64) (response, error) {
 	s.mutex.Lock()
 	sent := s.client.clock.now()
-	timeout := max(s.until-sent, retryPause)
+	timeout := max(s.lease.until-sent, retryPause)
 	s.mutex.Unlock()
 	r := request{method: "POST", path: "/v1/sessions/" + s.id + ":keepalive", timeout: timeout, isRenewal: true, cluster: s.cluster}
 	r.body = map[string]any{"seen": seen}
@@ -253,16 +253,15 @@ func (s *session) sendRenewal(ctx context.Context, seen int64) (response, error)
 
 	s.mutex.Lock()
 	defer s.mutex.Unlock()
-	switch {
-	case !s.isLiveLocked(s.client.clock.now()): // A late response does not revive the lease.
+	switch now := s.client.clock.now(); {
+	case !s.isLiveLocked(now):
 		return renewal, context.Cause(s.ctx)
 	case renewal.Code != "" && isSessionOver(err): // Without a response, err may wrap the loss of another session's lock.
 		s.endLocked(err)
 	case err != nil && ctx.Err() == nil:
 		s.failure = err
 	case err == nil:
-		// The lease counts from when the request was sent, because the cluster may have received it immediately.
-		s.until, s.failure = max(s.until, sent+milliseconds(renewal.LeaseMs)), errPaused
+		s.lease, s.failure = s.lease.renewed(leaseOf(sent, renewal), now), errPaused
 		s.renewal, s.renewalSent = renewal, sent
 		for l := range s.locks {
 			s.applyRenewal(l)
@@ -281,14 +280,21 @@ func (s *session) applyRenewal(l *Lock) {
 		}
 	}
 	for _, end := range s.renewal.Ended.holds {
-		if end.ClaimID == l.claim && end.Reason == "revoked" {
-			l.lose(revokedError(end.Note))
-		} else if end.ClaimID == l.claim && end.Reason == "max-hold" {
-			l.lose(errMaxHold)
-		} else if end.ClaimID == l.claim {
-			l.lose(errors.New("the cluster ended it: " + end.Reason))
+		if end.ClaimID == l.claim {
+			l.lose(endError(end.Reason, end.Note))
 		}
 	}
+}
+
+// endError explains why the cluster has ended a hold.
+func endError(reason, note string) error {
+	switch reason {
+	case "revoked":
+		return revokedError(note)
+	case "max-hold":
+		return errMaxHold
+	}
+	return errors.New("the cluster ended it: " + reason)
 }
 
 func revokedError(reason string) error {

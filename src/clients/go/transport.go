@@ -156,15 +156,20 @@ func (t *transport) send(ctx context.Context, base string, r request, clusterID,
 	if received.StatusCode == http.StatusMisdirectedRequest {
 		pool.CloseIdleConnections() // A TCP load balancer may pick a better backend for the next one.
 	}
-	result.status, result.location = received.StatusCode, received.Header.Get("Location")
-	if result.node = received.Header.Get("Holdfast-Node"); result.node == "" {
+	return decodeResponse(received.StatusCode, received.Header, text)
+}
+
+// decodeResponse reads only a node's body. A proxy's JSON must not be mistaken for a result.
+func decodeResponse(status int, header http.Header, body []byte) (response, error) {
+	result := response{status: status, location: header.Get("Location"), node: header.Get("Holdfast-Node")}
+	if result.node == "" {
 		return result, nil
 	}
-	if err = json.Unmarshal(text, &result); err != nil && received.StatusCode < 300 {
+	if err := json.Unmarshal(body, &result); err != nil && status < 300 {
 		return response{}, fmt.Errorf("the response is not JSON: %w", err)
 	}
-	result.cluster = received.Header.Get("Holdfast-Cluster")
-	result.term, _ = strconv.ParseInt(received.Header.Get("Holdfast-Term"), 10, 64)
+	result.cluster = header.Get("Holdfast-Cluster")
+	result.term, _ = strconv.ParseInt(header.Get("Holdfast-Term"), 10, 64)
 	return result, nil
 }
 

@@ -59,8 +59,17 @@ describe.skipIf(goSkipReason !== undefined)("the Go client", () => {
   });
 
   it.concurrent("passes go test", async () => {
-    const { code, stdout, stderr } = await go("test", "-count=1", "-parallel=32", "-timeout=2m", "./...");
+    const { code, stdout, stderr } = await go(
+      "test",
+      "-v",
+      "-count=1",
+      "-parallel=32",
+      "-timeout=2m",
+      "./...",
+    );
     expect(code, stdout + stderr).toBe(0);
+    // It would skip itself if it did not find the rule files.
+    expect(stdout).toContain("--- PASS: TestRules (");
   }, 300_000);
 
   it.concurrent("installs from a clone, as the manual describes", async () => {

@@ -1,0 +1,235 @@
+package holdfast
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"os"
+	"path/filepath"
+	"reflect"
+	"strings"
+	"testing"
+	"time"
+)
+
+// conformanceFolder is outside the module, where Go's test cache sees no changes. Pass -count=1.
+const conformanceFolder = "../../../test/conformance"
+
+// TestRules runs the cases that all client libraries share.
+func TestRules(t *testing.T) {
+	if _, err := os.Stat(conformanceFolder); errors.Is(err, os.ErrNotExist) {
+		t.Skip("the rule files are only in a clone of the repository")
+	}
+	all := readRules(t)
+	for name := range rules {
+		if len(all[name]) == 0 {
+			t.Errorf("the rule %s has no cases", name)
+		}
+	}
+	for name, cases := range all {
+		if rules[name] == nil {
+			t.Errorf("the Go client does not run the rule %s", name)
+			continue
+		}
+		for _, each := range cases {
+			t.Run(name+"/"+each.Name, func(t *testing.T) {
+				var actual object
+				text, err := json.Marshal(rules[name](t, each.Given))
+				if check(t, err, json.Unmarshal(text, &actual)); !reflect.DeepEqual(actual, each.Expect) {
+					t.Errorf("got %v, want %v", actual, each.Expect)
+				}
+			})
+		}
+	}
+}
+
+type object = map[string]any
+
+type ruleCase struct {
+	Name   string
+	Given  json.RawMessage
+	Expect object
+}
+
+// readRules returns the cases by "file/rule".
+func readRules(t *testing.T) map[string][]ruleCase {
+	paths, err := filepath.Glob(filepath.Join(conformanceFolder, "rules", "*.json"))
+	check(t, err)
+	all := map[string][]ruleCase{}
+	for _, path := range paths {
+		var file map[string][]ruleCase
+		text, err := os.ReadFile(path)
+		check(t, err, json.Unmarshal(text, &file))
+		for name, cases := range file {
+			all[strings.TrimSuffix(filepath.Base(path), ".json")+"/"+name] = cases
+		}
+	}
+	return all
+}
+
+type rule func(*testing.T, json.RawMessage) object
+
+func ruleOf[Given any](run func(Given) object) rule {
+	return func(t *testing.T, text json.RawMessage) object {
+		var given Given
+		check(t, json.Unmarshal(text, &given))
+		return run(given)
+	}
+}
+
+var rules = map[string]rule{
+	"responses/classify": ruleOf(func(given givenResponse) object {
+		names := map[verdict]string{
+			notNode: "not-node", otherCluster: "other-cluster", noRoute: "no-route", redirected: "redirect", retryable: "retryable", final: "final",
+		}
+		r := given.classified()
+		return object{"verdict": names[r.verdict], "needsToken": r.needsToken}
+	}),
+
+	"retries/backoff": ruleOf(func(given struct{ Pauses, CeilingMs, RetryAfterMs int64 }) object {
+		var failure response
+		if given.RetryAfterMs > 0 {
+			failure = response{Code: "overloaded", RetryAfterMs: given.RetryAfterMs}
+		}
+		return object{"pauseMs": backoffPause(int(given.Pauses), milliseconds(given.CeilingMs), failure).Milliseconds()}
+	}),
+	"retries/permanent": ruleOf(func(given givenResponse) object {
+		return object{"isPermanent": given.classified().isPermanent()}
+	}),
+	"retries/hedge": ruleOf(func(given struct{ LeftMs int64 }) object {
+		return object{"pauseMs": hedgePause(milliseconds(given.LeftMs)).Milliseconds()}
+	}),
+	"retries/limits": ruleOf(func(struct{}) object {
+		return object{"timeoutMs": defaultTimeout.Milliseconds(), "redirectsMax": redirectsMax}
+	}),
+
+	"leases/lease": ruleOf(func(given struct {
+		Grants []givenGrant
+		NowMs  int64
+	}) object {
+		l := given.Grants[0].lease()
+		for _, grant := range given.Grants[1:] {
+			l = l.renewed(grant.lease(), milliseconds(grant.ReceivedAtMs))
+		}
+		isValid := l.isValid(milliseconds(given.NowMs))
+		return object{"validUntilMs": l.until.Milliseconds(), "renewAtMs": l.renewAt.Milliseconds(), "isValid": isValid}
+	}),
+	"leases/revoke": ruleOf(func(given struct{ Revokes []givenRevoke }) object {
+		s := &session{client: &Client{}}
+		l := newLock(s, &claimSpec{})
+		for _, revoke := range given.Revokes {
+			s.renewalSent, s.renewal.Revokes = milliseconds(revoke.SentAtMs), []revokeView{{ClaimID: l.claim, LeftMs: revoke.LeftMs}}
+			s.applyRenewal(l)
+		}
+		return object{"untilMs": l.until.Milliseconds()}
+	}),
+	"leases/clock": ruleOf(func(given struct{ Samples []givenSample }) object {
+		var c clock
+		var elapsed time.Duration
+		for _, sample := range given.Samples {
+			elapsed = c.advance(milliseconds(sample.MonotonicMs), milliseconds(sample.WallMs))
+		}
+		return object{"elapsedMs": elapsed.Milliseconds()}
+	}),
+
+	"clusters/adoption": ruleOf(func(given struct {
+		ClusterID string
+		Endpoints [][]givenReports
+	}) object {
+		s := newSurvey()
+		for address, endpoint := range given.Endpoints {
+			needsMore := true
+			for _, reports := range endpoint {
+				for i := 0; i < reports.Times && needsMore; i++ {
+					needsMore = s.record(fmt.Sprint(address), reports.ClusterID, given.ClusterID)
+				}
+			}
+		}
+		if next := s.successor(given.ClusterID); next != "" {
+			return object{"adopts": next}
+		}
+		return object{"adopts": nil}
+	}),
+	"clusters/mixed": ruleOf(func(given struct{ ClusterIDs []string }) object {
+		s := newSurvey()
+		for address, id := range given.ClusterIDs {
+			if id != "" {
+				s.record(fmt.Sprint(address), id, "")
+			}
+		}
+		return object{"isMixed": s.mismatch() != nil}
+	}),
+
+	"outcomes/work": ruleOf(func(given givenWork) object {
+		run := workRun{isSkipped: given.Work == "skipped", isRecording: given.Work == "recorded" || given.Work == "not-recorded"}
+		outcome, cause := given.outcome(run)
+		if cause == "" {
+			return object{"outcome": outcome}
+		}
+		return object{"outcome": outcome, "cause": cause}
+	}),
+	"outcomes/term": ruleOf(func(given givenWork) object {
+		outcome, _ := given.outcome(workRun{isTerm: true})
+		return object{"reportsFailure": object{"failed": true, "": false}[outcome]}
+	}),
+
+	"reports/delivery": ruleOf(func(given struct {
+		Outcome, JobKey            string
+		IsNamedHolder, IsMonitored bool
+	}) object {
+		names := map[delivery]string{unreported: "none", withRelease: "release", byRequest: "request"}
+		return object{"via": names[deliveryOf(given.Outcome, given.JobKey, given.IsNamedHolder, given.IsMonitored)]}
+	}),
+	"reports/timeouts": ruleOf(func(given struct{ TimeoutMs int64 }) object {
+		return object{"startJobMs": startJobTimeout(milliseconds(given.TimeoutMs)).Milliseconds(), "reportMs": reportTimeout.Milliseconds()}
+	}),
+}
+
+type (
+	givenGrant   struct{ SentAtMs, ReceivedAtMs, LeaseMs, RenewAfterMs int64 }
+	givenRevoke  struct{ SentAtMs, LeftMs int64 }
+	givenSample  struct{ MonotonicMs, WallMs int64 }
+	givenReports struct {
+		ClusterID string
+		Times     int
+	}
+	givenResponse struct {
+		Status          int
+		Headers         map[string]string
+		Body            json.RawMessage
+		Text, ClusterID string
+		HasPrefix       bool
+	}
+	givenWork struct {
+		Work, Loss    string
+		IsAskedToStop bool
+	}
+)
+
+func (g givenGrant) lease() lease {
+	return leaseOf(milliseconds(g.SentAtMs), response{LeaseMs: g.LeaseMs, RenewAfterMs: g.RenewAfterMs})
+}
+
+func (g givenResponse) classified() response {
+	header := http.Header{}
+	for name, value := range g.Headers {
+		header.Set(name, value)
+	}
+	r, err := decodeResponse(g.Status, header, append(g.Body, g.Text...))
+	if err == nil {
+		r.verdict, r.needsToken = classify(r, g.ClusterID, g.HasPrefix)
+	}
+	return r
+}
+
+func (g givenWork) outcome(run workRun) (outcome, cause string) {
+	var loss error
+	if g.Loss == "closed" {
+		loss = lostError("a", ErrClosed)
+	} else if g.Loss != "" {
+		loss = lostError("a", endError(g.Loss, ""))
+	}
+	err := map[string]error{"threw": errors.New("failed"), "not-recorded": ErrNotRecorded}[g.Work]
+	return outcomeOf(run, loss, err, g.IsAskedToStop)
+}
