@@ -296,15 +296,24 @@ func TestAloneSaysThatNobodyHeardOfAnUnlock(t *testing.T) {
 	}
 }
 
+// The test triggers the renewals and moves the clock, so that no deadline passes by itself.
 func TestAloneToldOfEveryLoss(t *testing.T) {
 	t.Parallel()
-	client := newClient(t, Options{TTL: 6 * time.Second}) // So that it often hears from the cluster.
+	client := newClient(t, Options{TTL: time.Hour, Timeout: time.Hour})
+	suspend := func(duration time.Duration) {
+		client.clock.mutex.Lock()
+		defer client.clock.mutex.Unlock()
+		client.clock.ahead -= duration
+	}
 	for i, each := range []struct {
 		lose func(*Lock)
 		why  string
 	}{
 		{func(l *Lock) {
-			operate(t, client, "/v1/claims/"+l.claim+":revoke", map[string]any{"inMs": 2500, "reason": "hotfix"})
+			operate(t, client, "/v1/claims/"+l.claim+":revoke", map[string]any{"inMs": 600_000, "reason": "hotfix"})
+			l.session.renewSoon()
+			until(func() bool { _, isPending := l.Revocation(); return isPending })
+			suspend(15 * time.Minute)
 		}, "lock lost: doomed/0: an operator revoked it (hotfix)"},
 		{func(l *Lock) {
 			operate(t, client, "/v1/claims/"+l.claim+":revoke", map[string]any{"inMs": 0, "reason": "hotfix"})
@@ -313,10 +322,8 @@ func TestAloneToldOfEveryLoss(t *testing.T) {
 			ref := look(t, "doomed/2").Holders[0].SessionRef
 			operate(t, client, "/v1/sessions/"+ref+":kill", map[string]any{"reason": "stuck", "holderIsGone": true})
 		}, "killed"},
-		{func(l *Lock) { // As after a sleep of the machine.
-			client.clock.mutex.Lock()
-			client.clock.ahead -= time.Hour
-			client.clock.mutex.Unlock()
+		{func(l *Lock) {
+			suspend(2 * time.Hour)
 			if l.Err() == nil {
 				t.Error("Err does not look at the clock")
 			}
@@ -325,6 +332,7 @@ func TestAloneToldOfEveryLoss(t *testing.T) {
 		lock := mustLock(t, client, fmt.Sprint("doomed/", i))
 		ctx := lock.Context(background)
 		each.lose(lock)
+		lock.session.renewSoon()
 		<-ctx.Done()
 		if cause := context.Cause(ctx); !errors.Is(cause, ErrLost) || !strings.Contains(cause.Error(), each.why) {
 			t.Errorf("%s: told %v", each.why, cause)
@@ -551,14 +559,15 @@ func TestAloneMistakes(t *testing.T) {
 
 func TestSecured(t *testing.T) {
 	useTLS(t)
-	client := newClient(t, Options{})
+	client := newClient(t, Options{Timeout: time.Hour})
 	mustLock(t, client, "app/db").Unlock()
 	var refusal *Error
 	if _, err := client.Lock(background, "other"); !errors.As(err, &refusal) || refusal.Code != "forbidden" {
 		t.Error(err)
 	}
 	t.Setenv("HOLDFAST_CA", "")
-	_, err := newClient(t, Options{Timeout: 2 * time.Second}).Lock(background, "app/db")
+	// Loading the system's CAs can take seconds. The untrusted certificate then ends the call, whatever its timeout.
+	_, err := newClient(t, Options{Timeout: time.Hour}).Lock(background, "app/db")
 	if !errors.Is(err, ErrUnavailable) || !strings.Contains(err.Error(), "certificate") {
 		t.Error(err)
 	}
