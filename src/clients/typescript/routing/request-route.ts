@@ -6,7 +6,7 @@
 import type { TryFailure, TryResult } from "../transport/classify.ts";
 import type { Addresses } from "./addresses.ts";
 
-const redirectsMax = 5;
+export const redirectsMax = 5;
 
 export class RequestRoute {
   /** The node that the current try is sent to. */

@@ -1,6 +1,7 @@
 /** Classifies what one endpoint returned: a node's response, a redirect, or a failure. Does no I/O. */
 import { clusterHeader } from "../../../api/frames.ts";
-import { type ApiResponse, parseObject, parseProblem } from "../values/responses.ts";
+import type { ClusterView } from "../../../api/types.ts";
+import { type ApiResponse, parseObject, parseProblem, problemOf, viewOf } from "../values/responses.ts";
 import type { ClientHttpResponse, HttpFailure } from "./http-types.ts";
 
 export type TryResult = Responder &
@@ -10,8 +11,6 @@ export type TryResult = Responder &
         readonly response: ApiResponse;
         /** The Raft term of the node, or NaN if the response does not report it. */
         readonly term: number;
-        /** True if the node rejected the token, so the request had no effect. */
-        readonly needsToken: boolean;
       }
     /** 307: another node is the leader, and the request had no effect. */
     | { readonly kind: "redirect"; readonly origin: string }
@@ -81,15 +80,17 @@ export function classify(origin: string, received: ClientHttpResponse, expectedI
     node,
     clusterId,
   });
-  if (clusterId !== undefined && (clusterId !== (expectedId ?? clusterId) || status === 421)) {
-    const text = `${origin} belongs to another cluster, ${clusterId}`;
+  // Only a node's body is read. A proxy's JSON must not be mistaken for a result or an error code.
+  const body = node === undefined ? undefined : (received.body ?? parseObject(received.text));
+  // Nodes before 0.5.0 report their cluster only in the body of /v1/cluster.
+  const reportedId = clusterId ?? (body && viewOf<Partial<ClusterView>>({ status, body })?.clusterId);
+  if (reportedId !== undefined && (reportedId !== (expectedId ?? reportedId) || status === 421)) {
+    const text = `${origin} belongs to another cluster, ${reportedId}`;
     return fail({ kind: "foreign", text, code: otherClusterCode, isUnsent: true });
   }
   // A gateway's redirect, such as from http to https, is followed too. It decides nothing about the request.
   if (status === 307 && typeof location === "string")
     return { kind: "redirect", origin: new URL(location, origin).origin, node, clusterId };
-  // Only a node's body is read. A proxy's JSON must not be mistaken for a result or an error code.
-  const body = node === undefined ? undefined : (received.body ?? parseObject(received.text));
   const { detail, code, retryAfterMs, reason } = parseProblem(body);
   // `tls-required` is also unrelated to the request's content: the node now requires TLS, and another of the
   // client's endpoints may use https.
@@ -107,7 +108,24 @@ export function classify(origin: string, received: ClientHttpResponse, expectedI
     return fail({ kind: "foreign", text, status });
   }
   const [response, term] = [toApiResponse(received, body), Number(headers["holdfast-term"])];
-  return { kind: "response", response, term, needsToken: status === 401, node, clusterId };
+  return { kind: "response", response, term, node, clusterId };
+}
+
+/** Returns true if another token may succeed, also at an authenticating proxy. */
+export function needsToken(result: TryResult): boolean {
+  if (result.kind === "response") return result.response.status === 401;
+  return result.kind === "failure" && result.failure.status === 401;
+}
+
+/** Returns true if the node does not serve the path prefix of the endpoint `base`. */
+export function isNoRoute(base: string, result: TryResult): boolean {
+  if (result.kind !== "response" || !hasPath(base)) return false;
+  const { response } = result;
+  return response.status === 405 || (response.status === 404 && problemOf(response).missing === undefined);
+}
+
+export function hasPath(url: string): boolean {
+  return url.includes("/", "https://".length);
 }
 
 function retryAfterMsIn({ headers }: ClientHttpResponse): number | undefined {
