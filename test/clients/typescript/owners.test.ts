@@ -8,7 +8,7 @@ afterEach(() => vi.restoreAllMocks());
 it("nested clients share one AsyncLocalStorage to track owners, since each extra instance slows down all promises", () => {
   const run = vi.spyOn(AsyncLocalStorage.prototype, "run");
   const [one, two, idle] = [new Nesting(), new Nesting(), new Nesting()];
-  const running = () => ({ ...new Calls().begin([]), isRunning: true });
+  const running = () => ({ ...new Calls(new AbortController().signal).begin([]), isRunning: true });
 
   const depths = one.run(running(), () =>
     two.run(running(), () => [one, two, idle].map((client) => client.enclosing().length)),

@@ -6,8 +6,7 @@
 import { encodeLockName } from "../../../api/names.ts";
 import type { LockView, NoteReservationView } from "../../../api/types.ts";
 import type { SendRequest } from "../routing/try.ts";
-import type { ApiResponse } from "../values/responses.ts";
-import { problemOf, viewOf } from "../values/responses.ts";
+import { type ApiResponse, problemOf, viewOf } from "../values/responses.ts";
 import { isUnsupported, type NoteRequest, writeNote } from "./notes.ts";
 
 export interface OnceMarker {
