@@ -4,13 +4,13 @@ import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { createInterface } from "node:readline";
 import { describe, expect, it, onTestFinished } from "vitest";
-import { type Evidence, hasOnlyZombies, membersOf } from "../../src/cli/run/membership.ts";
-import { parseStat, procFs } from "../../src/cli/run/proc-fs.ts";
-import type { ProcessRow, ProcessTable } from "../../src/cli/run/process-row.ts";
-import { ProcessTree } from "../../src/cli/run/process-tree.ts";
-import { kill, processTable } from "../../src/cli/run/processes.ts";
-import { parsePs, psTable } from "../../src/cli/run/ps.ts";
-import { sharesCgroup, Watchdog } from "../../src/cli/run/watchdog.ts";
+import { type Evidence, hasOnlyZombies, membersOf } from "../../src/cli/run/process/membership.ts";
+import { parseStat, procFs } from "../../src/cli/run/process/proc-fs.ts";
+import type { ProcessRow, ProcessTable } from "../../src/cli/run/process/process-row.ts";
+import { ProcessTree } from "../../src/cli/run/process/process-tree.ts";
+import { kill, processTable } from "../../src/cli/run/process/processes.ts";
+import { parsePs, psTable } from "../../src/cli/run/process/ps.ts";
+import { sharesCgroup, Watchdog } from "../../src/cli/run/process/watchdog.ts";
 import { pause, until } from "../support/wait.ts";
 
 function row(pid: number, ppid: number, session: number, more: Partial<ProcessRow> = {}): ProcessRow {

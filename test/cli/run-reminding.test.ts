@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { formatWaiting } from "../../src/cli/messages.ts";
-import { processTable } from "../../src/cli/run/processes.ts";
+import { processTable } from "../../src/cli/run/process/processes.ts";
 import { agedBy, remind } from "../../src/cli/run/report.ts";
 
 beforeEach(() => void vi.useFakeTimers());

@@ -6,7 +6,7 @@ import { spawnSync } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
-import { processTable } from "../../src/cli/run/processes.ts";
+import { processTable } from "../../src/cli/run/process/processes.ts";
 import { type CliResult } from "../cli/process.ts";
 import type { Cluster } from "../support/cluster.ts";
 import { temporaryDirectory } from "../support/temporary-directory.ts";

@@ -6,7 +6,7 @@ import { type ChildProcess, spawn } from "node:child_process";
 import { existsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, afterEach, beforeEach, expect, it } from "vitest";
-import { processTable } from "../../src/cli/run/processes.ts";
+import { processTable } from "../../src/cli/run/process/processes.ts";
 import { isAlive } from "../cli/process.ts";
 import { temporaryDirectory } from "../support/temporary-directory.ts";
 import { until } from "../support/wait.ts";

@@ -20,9 +20,9 @@ import type {
 } from "../../clients/typescript/cli-claims.ts";
 import { age, formatLeaseLoss } from "../messages.ts";
 import type { ForwardedSignal, RunSignals } from "../signals.ts";
-import type { Child, ChildEnd, Termination } from "./child.ts";
 import { killAtMs, maxHoldTimes, type RunPlan } from "./plan.ts";
-import { formatProcesses, namedProcesses, ProcessWarnings } from "./process-warnings.ts";
+import type { Child, ChildEnd, Termination } from "./process/child.ts";
+import { formatProcesses, namedProcesses, ProcessWarnings } from "./process/process-warnings.ts";
 import { type RunReport, remind } from "./report.ts";
 
 /** Why `run` terminated the group. */

@@ -1,8 +1,8 @@
 /** Warns about processes that a run cannot control: those of another user, and orphans of a run that is PID 1. */
-import { printable } from "../../base/printable.ts";
+import { printable } from "../../../base/printable.ts";
+import type { RunReport } from "../report.ts";
 import type { Child } from "./child.ts";
 import { isUnsignalable, processTable } from "./processes.ts";
-import type { RunReport } from "./report.ts";
 
 export interface NamedProcess {
   readonly pid: number;
