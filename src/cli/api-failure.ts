@@ -2,16 +2,16 @@
 
 import type { FieldError } from "../api/types.ts";
 import { formatDuration } from "../base/duration.ts";
-import type { ApiResponse } from "../clients/typescript/cli-requests.ts";
+import { olderLeader } from "../clients/typescript/protocol/index.ts";
 import {
+  type ApiResponse,
   fieldErrorsOf,
-  olderLeader,
   type ProblemBody,
   parseProblem,
   problemOf,
   type RefusedError,
   viewOf,
-} from "../clients/typescript/cli-values.ts";
+} from "../clients/typescript/values/index.ts";
 import { CliError, exitCodes } from "./exit-codes.ts";
 import { formatAtLeast, formatBlockers } from "./messages.ts";
 

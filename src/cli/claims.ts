@@ -10,18 +10,19 @@ import {
   type AcquireRequest,
   type AcquireResult,
   acquireByLongPoll,
-  type ClientSession,
   endClaim,
   type Hold,
-} from "../clients/typescript/cli-claims.ts";
-import { sleep } from "../clients/typescript/cli-requests.ts";
+} from "../clients/typescript/acquire/index.ts";
+import { sendWithFallback } from "../clients/typescript/protocol/index.ts";
+import type { ClientSession } from "../clients/typescript/session/index.ts";
+import { sleep } from "../clients/typescript/transport/index.ts";
 import {
   HoldfastError,
   LockLostError,
   NotAcquiredError,
   type ProblemBody,
   parseProblem,
-} from "../clients/typescript/cli-values.ts";
+} from "../clients/typescript/values/index.ts";
 import { apiFailure } from "./api-failure.ts";
 import { CliError, exitCodes } from "./exit-codes.ts";
 import type { ApiRequest, ApiResponse, HttpClient } from "./http-client.ts";
@@ -166,11 +167,11 @@ async function sendDecisive(client: HttpClient, request: ApiRequest): Promise<Ap
   return response;
 }
 
-async function sendAsStandby(client: HttpClient, request: ApiRequest): Promise<ApiResponse> {
-  const response = await sendDecisive(client, request);
-  if (request.method !== "POST" || response.status !== 422) return response;
+function sendAsStandby(client: HttpClient, request: ApiRequest): Promise<ApiResponse> {
   // A node before 0.5.0 rejects the field.
-  return sendDecisive(client, { ...request, body: { ...request.body, standby: undefined } });
+  const older =
+    request.method === "POST" ? [{ ...request, body: { ...request.body, standby: undefined } }] : [];
+  return sendWithFallback((each) => sendDecisive(client, each), request, ...older);
 }
 
 function checkLive(session: ClientSession): ClientSession {

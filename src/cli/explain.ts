@@ -1,6 +1,6 @@
 /** Formats client library and CLI errors for display in a terminal. */
-import { noResponseOf } from "../clients/typescript/cli-claims.ts";
-import { HoldfastError, RefusedError } from "../clients/typescript/cli-values.ts";
+import { noResponseOf } from "../clients/typescript/protocol/index.ts";
+import { HoldfastError, RefusedError } from "../clients/typescript/values/index.ts";
 import { rejectionFailure } from "./api-failure.ts";
 import { asFailure } from "./exit-codes.ts";
 import { withOutageAdvice } from "./http-client.ts";

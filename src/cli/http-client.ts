@@ -6,21 +6,21 @@ import { localEndpoints } from "../api/endpoints.ts";
 import { errorMessageOf } from "../base/error-message.ts";
 import {
   type ApiRequest,
-  type ApiResponse,
-  caFor,
   createRequests,
   formatNoResponse,
   NoResponse,
   type RequestsOptions,
-  tokenFor,
-} from "../clients/typescript/cli-requests.ts";
+} from "../clients/typescript/routing/index.ts";
+import { caFor, tokenFor } from "../clients/typescript/transport/index.ts";
+import type { ApiResponse } from "../clients/typescript/values/index.ts";
 import { type FieldName, mustSucceed, type TypedResponse } from "./api-failure.ts";
 import { CliError, exitCodes, usageError } from "./exit-codes.ts";
 import { age } from "./messages.ts";
 import type { ClientFlags } from "./options.ts";
 import { createOutput } from "./output.ts";
 
-export type { ApiRequest, ApiResponse } from "../clients/typescript/cli-requests.ts";
+export type { ApiRequest } from "../clients/typescript/routing/index.ts";
+export type { ApiResponse } from "../clients/typescript/values/index.ts";
 
 export type HttpClient = ReturnType<typeof createHttpClient>;
 

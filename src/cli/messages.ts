@@ -14,8 +14,8 @@ import { unreachable } from "../base/assert.ts";
 import { formatDuration } from "../base/duration.ts";
 import { printable } from "../base/printable.ts";
 import { shellQuote } from "../base/shell-quote.ts";
-import type { LeaseEnd, LeaseOver } from "../clients/typescript/cli-claims.ts";
-import type { ProblemBody } from "../clients/typescript/cli-values.ts";
+import type { LeaseEnd, LeaseOver } from "../clients/typescript/session/index.ts";
+import type { ProblemBody } from "../clients/typescript/values/index.ts";
 
 /**
  * The `sessionRef` shared by all Redis keys. This session cannot be inspected or ended. A key's holder is

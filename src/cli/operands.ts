@@ -5,7 +5,7 @@ import {
   type PermitsResource,
   type RequestedResources,
   withoutRepeats,
-} from "../clients/typescript/cli-values.ts";
+} from "../clients/typescript/values/index.ts";
 import { usageError } from "./exit-codes.ts";
 
 /** Parses the name of a lock or semaphore. */

@@ -2,16 +2,14 @@
 
 import { printable } from "../base/printable.ts";
 import { shellQuote } from "../base/shell-quote.ts";
+import { createClaims } from "../clients/typescript/protocol/index.ts";
 import {
   type BaseSessionOptions,
   ClientSession,
-  createClaims,
-  createElapsedClock,
-  type ElapsedClock,
   type LeaseOver,
-} from "../clients/typescript/cli-claims.ts";
-import { machineHost } from "../clients/typescript/cli-requests.ts";
-import { parseProblem, RefusedError } from "../clients/typescript/cli-values.ts";
+} from "../clients/typescript/session/index.ts";
+import { createElapsedClock, type ElapsedClock, machineHost } from "../clients/typescript/transport/index.ts";
+import { parseProblem, RefusedError } from "../clients/typescript/values/index.ts";
 import { rejectionFailure } from "./api-failure.ts";
 import { CliError, exitCodes } from "./exit-codes.ts";
 import { type HttpClient, withOutageAdvice } from "./http-client.ts";

@@ -6,10 +6,15 @@
 import { encodeLockName } from "../../api/names.ts";
 import type { LockView, SessionView } from "../../api/types.ts";
 import { shellQuote } from "../../base/shell-quote.ts";
-import { failureOf } from "../../clients/typescript/cli-claims.ts";
-import { type ApiResponse, namedSessionId, type Requests } from "../../clients/typescript/cli-requests.ts";
-import { expectView, LockLostError, NotAcquiredError } from "../../clients/typescript/cli-values.ts";
 import { createHoldfast, type Holdfast } from "../../clients/typescript/holdfast.ts";
+import { failureOf, namedSessionId } from "../../clients/typescript/protocol/index.ts";
+import type { Requests } from "../../clients/typescript/routing/index.ts";
+import {
+  type ApiResponse,
+  expectView,
+  LockLostError,
+  NotAcquiredError,
+} from "../../clients/typescript/values/index.ts";
 import { type LockInfo, lockNameOf, type Operation, Rejection } from "./operation.ts";
 import { digestOf, type StateFolder } from "./state-folder.ts";
 

@@ -3,7 +3,7 @@
  * make the same claim, on whichever bridge.
  */
 import type { ClaimView } from "../../api/types.ts";
-import { type ClaimResponse, expectView, parseClaim } from "../../clients/typescript/cli-values.ts";
+import { type ClaimResponse, expectView, parseClaim } from "../../clients/typescript/values/index.ts";
 import type { Contender } from "./contenders.ts";
 import type { Lease } from "./lease.ts";
 import { nameOf } from "./paths.ts";

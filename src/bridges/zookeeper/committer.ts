@@ -5,7 +5,7 @@
  */
 import { randomUUID } from "node:crypto";
 import { InvariantError, unreachable } from "../../base/assert.ts";
-import { sleep } from "../../clients/typescript/cli-requests.ts";
+import { sleep } from "../../clients/typescript/transport/index.ts";
 import { Draft, NeedsNextCommit } from "./draft.ts";
 import { headPath, sessionOfPath } from "./paths.ts";
 import { Rejection } from "./protocol.ts";

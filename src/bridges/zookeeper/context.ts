@@ -1,5 +1,5 @@
 /** The parts of a bridge that all its connections share. */
-import type { Requests } from "../../clients/typescript/cli-requests.ts";
+import type { Requests } from "../../clients/typescript/routing/index.ts";
 import type { ReadinessCheck } from "../common/monitor.ts";
 import type { Committer } from "./committer.ts";
 import type { Feed } from "./feed.ts";

@@ -4,8 +4,10 @@
  */
 import type { ChangesView, ChangeView, ListView, LockView } from "../../api/types.ts";
 import { errorMessageOf } from "../../base/error-message.ts";
-import { pollChanges, type Requests, sleep } from "../../clients/typescript/cli-requests.ts";
-import { expectView } from "../../clients/typescript/cli-values.ts";
+import { pollChanges } from "../../clients/typescript/protocol/index.ts";
+import type { Requests } from "../../clients/typescript/routing/index.ts";
+import { sleep } from "../../clients/typescript/transport/index.ts";
+import { expectView } from "../../clients/typescript/values/index.ts";
 import { readLegacyNode } from "./legacy.ts";
 import { headLock, headPath, keyPrefix, pathOfLock, sessionOfLock } from "./paths.ts";
 import { zxidOfHead } from "./records.ts";

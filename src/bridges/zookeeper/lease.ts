@@ -9,8 +9,8 @@
  */
 import { randomBytes } from "node:crypto";
 import type { HeldClaimView, KeepAliveView, SessionView } from "../../api/types.ts";
-import type { ApiRequest, ApiResponse, Requests } from "../../clients/typescript/cli-requests.ts";
-import { expectView } from "../../clients/typescript/cli-values.ts";
+import type { ApiRequest, Requests } from "../../clients/typescript/routing/index.ts";
+import { type ApiResponse, expectView } from "../../clients/typescript/values/index.ts";
 import { leaseLockOf } from "./paths.ts";
 import type { Handshake } from "./protocol.ts";
 

@@ -4,8 +4,8 @@
  */
 import type { LockView } from "../../api/types.ts";
 import { errorMessageOf } from "../../base/error-message.ts";
-import { sleep } from "../../clients/typescript/cli-requests.ts";
-import { expectView } from "../../clients/typescript/cli-values.ts";
+import { sleep } from "../../clients/typescript/transport/index.ts";
+import { expectView } from "../../clients/typescript/values/index.ts";
 import type { BridgeContext } from "./context.ts";
 import { leaseLockOf } from "./paths.ts";
 import { closeSession, maybeDeleteContainer } from "./writes.ts";

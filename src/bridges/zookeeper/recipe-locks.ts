@@ -7,7 +7,7 @@
  * has passed the node's creation, and no longer has a node that needs the claim.
  */
 import type { ClaimView, HeldClaimView, LockView } from "../../api/types.ts";
-import { expectView } from "../../clients/typescript/cli-values.ts";
+import { expectView } from "../../clients/typescript/values/index.ts";
 import { Claim, type ClaimKey, claimIdOf, listLiveClaims, release, waitMs } from "./claim.ts";
 import { type Contender, contenderAt, leadersOf, withRivalAt } from "./contenders.ts";
 import type { Lease } from "./lease.ts";

@@ -4,7 +4,8 @@
  */
 import { connect, isIP, type Socket } from "node:net";
 import { connect as connectSecurely } from "node:tls";
-import { caFor, lookup, type Requests, tokenFor } from "../../clients/typescript/cli-requests.ts";
+import type { Requests } from "../../clients/typescript/routing/index.ts";
+import { caFor, lookup, tokenFor } from "../../clients/typescript/transport/index.ts";
 
 export interface RedisReply {
   readonly isError: boolean;

@@ -5,9 +5,11 @@
  */
 import type { ResourceView } from "../../api/types.ts";
 import { shellQuote } from "../../base/shell-quote.ts";
-import { type ClientSession, endClaim } from "../../clients/typescript/cli-claims.ts";
-import { namedOwnerId, untilAborted } from "../../clients/typescript/cli-requests.ts";
-import { isOnlyPermits, wantedName } from "../../clients/typescript/cli-values.ts";
+import { endClaim } from "../../clients/typescript/acquire/index.ts";
+import { namedOwnerId } from "../../clients/typescript/protocol/index.ts";
+import type { ClientSession } from "../../clients/typescript/session/index.ts";
+import { untilAborted } from "../../clients/typescript/transport/index.ts";
+import { isOnlyPermits, wantedName } from "../../clients/typescript/values/index.ts";
 import { apiFailure } from "../api-failure.ts";
 import { ClaimFile } from "../claim-file.ts";
 import { abandon, claim, type HeldClaim, outlivesCommand, releaseMsMax, WaitDeadline } from "../claims.ts";

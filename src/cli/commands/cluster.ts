@@ -4,8 +4,8 @@
 
 import type { ClusterView, SettingsView, WhoamiView } from "../../api/types.ts";
 import { parseDuration } from "../../base/duration.ts";
-import { exchange, sleep } from "../../clients/typescript/cli-requests.ts";
-import { viewOf } from "../../clients/typescript/cli-values.ts";
+import { exchange, sleep } from "../../clients/typescript/transport/index.ts";
+import { viewOf } from "../../clients/typescript/values/index.ts";
 import { isSettingName, type SettingName, settingBounds, settingNames } from "../../core/locks/settings.ts";
 import { closest } from "../../server/config/closest.ts";
 import { apiFailure, mustSucceed, type TypedResponse } from "../api-failure.ts";

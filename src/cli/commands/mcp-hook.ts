@@ -8,13 +8,9 @@ import { existsSync } from "node:fs";
 import { resolve, sep } from "node:path";
 import type { HolderView, SessionView } from "../../api/types.ts";
 import { formatDuration } from "../../base/duration.ts";
-import {
-  type ApiRequest,
-  type ApiResponse,
-  closeNamed,
-  defaultLabel,
-} from "../../clients/typescript/cli-requests.ts";
-import { viewOf } from "../../clients/typescript/cli-values.ts";
+import { closeNamed } from "../../clients/typescript/protocol/index.ts";
+import type { ApiRequest } from "../../clients/typescript/routing/index.ts";
+import { type ApiResponse, defaultLabel, viewOf } from "../../clients/typescript/values/index.ts";
 import { mustSucceed } from "../api-failure.ts";
 import type { Online } from "../declare.ts";
 import { CliError, exitCodes, usageError } from "../exit-codes.ts";

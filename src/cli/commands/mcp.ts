@@ -3,8 +3,9 @@
  * stdio. The locks live as long as this process.
  */
 
-import { defaultLabel, sleep } from "../../clients/typescript/cli-requests.ts";
 import { createHoldfast } from "../../clients/typescript/holdfast.ts";
+import { sleep } from "../../clients/typescript/transport/index.ts";
+import { defaultLabel } from "../../clients/typescript/values/index.ts";
 import { mustSucceed } from "../api-failure.ts";
 import type { Online } from "../declare.ts";
 import { explain } from "../explain.ts";

@@ -2,8 +2,8 @@
 
 import { printable } from "../../base/printable.ts";
 import { trimName } from "../../base/trim-name.ts";
-import { writeNote } from "../../clients/typescript/cli-requests.ts";
-import { isInvalidField, problemOf } from "../../clients/typescript/cli-values.ts";
+import { writeNote } from "../../clients/typescript/protocol/index.ts";
+import { isInvalidField, problemOf } from "../../clients/typescript/values/index.ts";
 import { mustSucceed } from "../api-failure.ts";
 import { readClaimFile } from "../claim-file.ts";
 import type { Online } from "../declare.ts";

@@ -6,8 +6,8 @@
 import { encodeLockName } from "../../api/names.ts";
 import type { ChangesView, CheckView, ListView, LockView, SemaphoreView } from "../../api/types.ts";
 import { printable } from "../../base/printable.ts";
-import { orderedChanges } from "../../clients/typescript/cli-requests.ts";
-import { viewOf } from "../../clients/typescript/cli-values.ts";
+import { orderedChanges } from "../../clients/typescript/protocol/index.ts";
+import { viewOf } from "../../clients/typescript/values/index.ts";
 import { mustSucceed } from "../api-failure.ts";
 import type { Online } from "../declare.ts";
 import { exitCodes } from "../exit-codes.ts";

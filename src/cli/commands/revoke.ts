@@ -5,7 +5,7 @@
 
 import type { HeldClaimView, LockView, SemaphoreView } from "../../api/types.ts";
 import { printable } from "../../base/printable.ts";
-import { problemOf } from "../../clients/typescript/cli-values.ts";
+import { problemOf } from "../../clients/typescript/values/index.ts";
 import { mustSucceed } from "../api-failure.ts";
 import type { Online } from "../declare.ts";
 import { CliError, exitCodes } from "../exit-codes.ts";

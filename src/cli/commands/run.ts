@@ -4,8 +4,8 @@
  * docs/reference/run.md for the rules and their rationale.
  */
 
-import type { JobReport } from "../../clients/typescript/cli-claims.ts";
-import { sleep } from "../../clients/typescript/cli-requests.ts";
+import type { JobReport } from "../../clients/typescript/protocol/index.ts";
+import { sleep } from "../../clients/typescript/transport/index.ts";
 import { outlivesCommand } from "../claims.ts";
 import type { Invocation } from "../declare.ts";
 import { CliError, exitCodes } from "../exit-codes.ts";

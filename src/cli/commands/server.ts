@@ -8,7 +8,7 @@ import { isatty } from "node:tty";
 import { setFlagsFromString } from "node:v8";
 import { errorMessageOf } from "../../base/error-message.ts";
 import type { Logger } from "../../base/logger.ts";
-import { sleep } from "../../clients/typescript/cli-requests.ts";
+import { sleep } from "../../clients/typescript/transport/index.ts";
 import { loadClusterFile } from "../../server/config/cluster-file.ts";
 import type { ClusterConfig } from "../../server/config/types.ts";
 import { limitOldGeneration, limitYoungGeneration } from "../../server/heap.ts";

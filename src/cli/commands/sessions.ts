@@ -5,7 +5,7 @@
 
 import { randomBytes } from "node:crypto";
 import type { ClaimView, EndedSessionsView, EndedSessionView, SessionView } from "../../api/types.ts";
-import { viewOf } from "../../clients/typescript/cli-values.ts";
+import { viewOf } from "../../clients/typescript/values/index.ts";
 import { mustSucceed } from "../api-failure.ts";
 import type { Online } from "../declare.ts";
 import { usageError } from "../exit-codes.ts";

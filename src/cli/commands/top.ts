@@ -4,13 +4,9 @@
  */
 
 import type { ChangesView } from "../../api/types.ts";
-import {
-  deriveController,
-  type LongPollGet,
-  pollChanges,
-  sleep,
-} from "../../clients/typescript/cli-requests.ts";
-import { viewOf } from "../../clients/typescript/cli-values.ts";
+import { type LongPollGet, pollChanges } from "../../clients/typescript/protocol/index.ts";
+import { deriveController, sleep } from "../../clients/typescript/transport/index.ts";
+import { viewOf } from "../../clients/typescript/values/index.ts";
 import type { Online } from "../declare.ts";
 import { watchKeys } from "../dev/keys.ts";
 import { asFailure, exitCodes, usageError } from "../exit-codes.ts";

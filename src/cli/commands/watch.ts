@@ -1,14 +1,10 @@
 /** `holdfast watch`: prints changes to locks and semaphores until it is stopped or stdout is closed. */
 
 import type { ChangesView } from "../../api/types.ts";
-import {
-  deriveController,
-  follow,
-  formatNoResponse,
-  NoResponse,
-  orderedChanges,
-} from "../../clients/typescript/cli-requests.ts";
-import { type RawResponse, viewOf } from "../../clients/typescript/cli-values.ts";
+import { follow, orderedChanges } from "../../clients/typescript/protocol/index.ts";
+import { formatNoResponse, NoResponse } from "../../clients/typescript/routing/index.ts";
+import { deriveController } from "../../clients/typescript/transport/index.ts";
+import { type RawResponse, viewOf } from "../../clients/typescript/values/index.ts";
 import { mustSucceed } from "../api-failure.ts";
 import type { Online } from "../declare.ts";
 import { exitCodes } from "../exit-codes.ts";

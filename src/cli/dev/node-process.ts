@@ -7,7 +7,7 @@ import { type ChildProcess, spawn } from "node:child_process";
 import { createWriteStream } from "node:fs";
 import { fileURLToPath } from "node:url";
 import type { ClusterView } from "../../api/types.ts";
-import { exchange } from "../../clients/typescript/cli-requests.ts";
+import { exchange } from "../../clients/typescript/transport/index.ts";
 import { type DevDirectory, type DevNode, devHost } from "./directory.ts";
 
 /** How a process exited. Either `exitCode` or `signal` is defined. */

@@ -3,7 +3,7 @@
  * that run release 0.4.0. If a gap remains, the other nodes are therefore tried too.
  */
 import type { HistoryClaimView, HistoryView } from "../../api/types.ts";
-import { viewOf } from "../../clients/typescript/cli-values.ts";
+import { viewOf } from "../../clients/typescript/values/index.ts";
 import { mustSucceed } from "../api-failure.ts";
 import { CliError, exitCodes } from "../exit-codes.ts";
 import type { ApiRequest, ApiResponse, HttpClient } from "../http-client.ts";

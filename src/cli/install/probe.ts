@@ -2,7 +2,7 @@
 import { get as getPlain, type IncomingMessage } from "node:http";
 import { get as getSecure } from "node:https";
 import { formatAddress } from "../../base/host-port.ts";
-import { sleep } from "../../clients/typescript/cli-requests.ts";
+import { sleep } from "../../clients/typescript/transport/index.ts";
 import type { MemberConfig } from "../../server/config/types.ts";
 
 /** `waiting`: running, but not in a cluster yet. `unready`: in a cluster, but leaderless or behind. */

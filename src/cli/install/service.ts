@@ -1,7 +1,7 @@
 /** Starts, restarts or reloads the node's unit, and waits for the result. Never restarts at the quorum's cost. */
 import { existsSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { formatAddress } from "../../base/host-port.ts";
-import { sleep } from "../../clients/typescript/cli-requests.ts";
+import { sleep } from "../../clients/typescript/transport/index.ts";
 import { readIdentity } from "../../server/storage/identity.ts";
 import { CliError, exitCodes } from "../exit-codes.ts";
 import { configDirectory, dataPathOf, nodeUnitOf } from "./layout.ts";

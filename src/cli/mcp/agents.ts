@@ -5,8 +5,8 @@
  */
 import { randomBytes } from "node:crypto";
 import type { ClusterView } from "../../api/types.ts";
-import { sleep } from "../../clients/typescript/cli-requests.ts";
 import type { Holdfast } from "../../clients/typescript/holdfast.ts";
+import { sleep } from "../../clients/typescript/transport/index.ts";
 import { type ClusterRead, HolderLookup } from "./holders.ts";
 import { Holdings, type HoldingsOptions } from "./holdings.ts";
 import type { ResourceResolver } from "./lock-names.ts";

@@ -5,16 +5,10 @@
  */
 
 import type { SessionView } from "../../api/types.ts";
-import { createClaims } from "../../clients/typescript/cli-claims.ts";
-import {
-  type ApiRequest,
-  type ApiResponse,
-  closeNamed,
-  machineHost,
-  namedSessionId,
-  randomHex,
-} from "../../clients/typescript/cli-requests.ts";
-import { problemOf, RefusedError, viewOf } from "../../clients/typescript/cli-values.ts";
+import { closeNamed, createClaims, namedSessionId } from "../../clients/typescript/protocol/index.ts";
+import type { ApiRequest } from "../../clients/typescript/routing/index.ts";
+import { machineHost, randomHex } from "../../clients/typescript/transport/index.ts";
+import { type ApiResponse, problemOf, RefusedError, viewOf } from "../../clients/typescript/values/index.ts";
 import type { HolderLookup, ResourceStatus } from "./holders.ts";
 import type { AgentResource } from "./lock-names.ts";
 

@@ -5,10 +5,10 @@
  * granted, the claim stays queued in the background for a while.
  */
 import type { HolderView } from "../../api/types.ts";
-import type { Lock } from "../../clients/typescript/cli-claims.ts";
-import { untilAborted } from "../../clients/typescript/cli-requests.ts";
-import { ClosedError, LockLostError, NotAcquiredError } from "../../clients/typescript/cli-values.ts";
+import type { Lock } from "../../clients/typescript/acquire/index.ts";
 import type { Holdfast } from "../../clients/typescript/holdfast.ts";
+import { untilAborted } from "../../clients/typescript/transport/index.ts";
+import { ClosedError, LockLostError, NotAcquiredError } from "../../clients/typescript/values/index.ts";
 import type { AgentResource } from "./lock-names.ts";
 import { quoted } from "./quoting.ts";
 

@@ -3,8 +3,8 @@
  * when to use the tool, and every result explains what to do next.
  */
 import { formatDuration } from "../../base/duration.ts";
-import { sleep } from "../../clients/typescript/cli-requests.ts";
-import { LockLostError, NotAcquiredError } from "../../clients/typescript/cli-values.ts";
+import { sleep } from "../../clients/typescript/transport/index.ts";
+import { LockLostError, NotAcquiredError } from "../../clients/typescript/values/index.ts";
 import type { HolderLookup, OtherHolder } from "./holders.ts";
 import { type Holding, type Holdings, keptMs } from "./holdings.ts";
 import type { AgentResource, ResourceResolver } from "./lock-names.ts";

@@ -6,14 +6,15 @@
 import { basename } from "node:path";
 import type { HeldClaimView, WaitingClaimView } from "../../api/types.ts";
 import { printable } from "../../base/printable.ts";
-import type { ClientSession, JobReport } from "../../clients/typescript/cli-claims.ts";
-import { deriveController } from "../../clients/typescript/cli-requests.ts";
+import type { JobReport } from "../../clients/typescript/protocol/index.ts";
+import type { ClientSession } from "../../clients/typescript/session/index.ts";
+import { deriveController } from "../../clients/typescript/transport/index.ts";
 import {
   isInvalidField,
   isOnlyPermits,
   parseProblem,
   requestedResources,
-} from "../../clients/typescript/cli-values.ts";
+} from "../../clients/typescript/values/index.ts";
 import {
   abandon,
   type ClaimRequest,

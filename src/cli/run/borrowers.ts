@@ -7,8 +7,8 @@
  * nested run moves to its own session before it starts its command.
  */
 import type { ClaimView, SessionView } from "../../api/types.ts";
-import { type ClientSession, isScopedClaim } from "../../clients/typescript/cli-claims.ts";
-import { viewOf } from "../../clients/typescript/cli-values.ts";
+import { type ClientSession, isScopedClaim } from "../../clients/typescript/session/index.ts";
+import { viewOf } from "../../clients/typescript/values/index.ts";
 import { mustSucceed } from "../api-failure.ts";
 import { releaseMsMax } from "../claims.ts";
 import type { HttpClient } from "../http-client.ts";

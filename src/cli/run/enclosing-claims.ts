@@ -1,6 +1,6 @@
 /** Reads the claims that enclosing runs have listed in the environment. */
 import { isClaimId } from "../../api/names.ts";
-import { getClaim } from "../../clients/typescript/cli-claims.ts";
+import { getClaim } from "../../clients/typescript/acquire/index.ts";
 import type { ApiResponse, HttpClient } from "../http-client.ts";
 
 /** Returns one response per claim, outermost first. Rejects with CliError, or with the signal's reason. */

@@ -5,13 +5,9 @@
 
 import { printable } from "../../base/printable.ts";
 import { shellQuote } from "../../base/shell-quote.ts";
-import {
-  type ClientSession,
-  type JobReport,
-  recordOnce,
-  releaseWithReport,
-} from "../../clients/typescript/cli-claims.ts";
-import { sleep } from "../../clients/typescript/cli-requests.ts";
+import { type JobReport, recordOnce, releaseWithReport } from "../../clients/typescript/protocol/index.ts";
+import type { ClientSession } from "../../clients/typescript/session/index.ts";
+import { sleep } from "../../clients/typescript/transport/index.ts";
 import { type HeldClaim, outlivesCommand, releaseMsMax } from "../claims.ts";
 import { exitCodes } from "../exit-codes.ts";
 import { age, formatNoteLine } from "../messages.ts";

@@ -1,14 +1,14 @@
 /** Reports a run's attempt to the cluster. Monitoring never keeps a command from running. */
 import type { JobsView } from "../../api/types.ts";
 import { isUnsuccessful } from "../../base/job-outcomes.ts";
-import type { ClientSession } from "../../clients/typescript/cli-claims.ts";
 import {
   type JobReport,
   releaseWithReport,
   reportStep,
   startJob,
-} from "../../clients/typescript/cli-claims.ts";
-import { viewOf } from "../../clients/typescript/cli-values.ts";
+} from "../../clients/typescript/protocol/index.ts";
+import type { ClientSession } from "../../clients/typescript/session/index.ts";
+import { viewOf } from "../../clients/typescript/values/index.ts";
 import { detailOf } from "../api-failure.ts";
 import { type HeldClaim, outlivesCommand } from "../claims.ts";
 import { CliError } from "../exit-codes.ts";

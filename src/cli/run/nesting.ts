@@ -5,8 +5,9 @@
  */
 
 import type { ClaimView, HeldClaimView } from "../../api/types.ts";
-import { hasResource, holdOfOwner, isScopedClaim } from "../../clients/typescript/cli-claims.ts";
-import { namesIn, parseProblem, resourcesIn } from "../../clients/typescript/cli-values.ts";
+import { hasResource, holdOfOwner } from "../../clients/typescript/acquire/index.ts";
+import { isScopedClaim } from "../../clients/typescript/session/index.ts";
+import { namesIn, parseProblem, resourcesIn } from "../../clients/typescript/values/index.ts";
 import { mustSucceed } from "../api-failure.ts";
 import { type ClaimRequest, claim, type HeldClaim } from "../claims.ts";
 import { CliError, exitCodes } from "../exit-codes.ts";

@@ -6,13 +6,9 @@ import { guardNameOf } from "../../api/names.ts";
 import type { HeldClaimView } from "../../api/types.ts";
 import { printable } from "../../base/printable.ts";
 import { shellQuote } from "../../base/shell-quote.ts";
-import {
-  type ClientSession,
-  checkOnce,
-  type Hold,
-  type NoteHold,
-  type OnceMarker,
-} from "../../clients/typescript/cli-claims.ts";
+import type { Hold } from "../../clients/typescript/acquire/index.ts";
+import { checkOnce, type NoteHold, type OnceMarker } from "../../clients/typescript/protocol/index.ts";
+import type { ClientSession } from "../../clients/typescript/session/index.ts";
 import { apiFailure } from "../api-failure.ts";
 import { CliError, exitCodes } from "../exit-codes.ts";
 import type { HttpClient } from "../http-client.ts";

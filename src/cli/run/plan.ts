@@ -7,8 +7,9 @@
 import { overdueAfterMsMax, overdueAfterMsMin, utf8Length } from "../../api/names.ts";
 import { unreachable } from "../../base/assert.ts";
 import { shellQuote } from "../../base/shell-quote.ts";
-import type { ClaimStatus, OnceMarker } from "../../clients/typescript/cli-claims.ts";
-import { type RequestedResources, wantedName } from "../../clients/typescript/cli-values.ts";
+import type { OnceMarker } from "../../clients/typescript/protocol/index.ts";
+import type { ClaimStatus } from "../../clients/typescript/session/index.ts";
+import { type RequestedResources, wantedName } from "../../clients/typescript/values/index.ts";
 import { type CliFailure, exitCodes, usageError } from "../exit-codes.ts";
 import { checkTarget, lockNameOf, noteOf, type TargetOptions, wantedOf } from "../operands.ts";
 import type { ClientFlags } from "../options.ts";

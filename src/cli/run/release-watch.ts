@@ -4,8 +4,9 @@
  */
 
 import type { ClaimView } from "../../api/types.ts";
-import { type ClaimStatus, type ClientSession, getClaim } from "../../clients/typescript/cli-claims.ts";
-import { viewOf } from "../../clients/typescript/cli-values.ts";
+import { getClaim } from "../../clients/typescript/acquire/index.ts";
+import type { ClaimStatus, ClientSession } from "../../clients/typescript/session/index.ts";
+import { viewOf } from "../../clients/typescript/values/index.ts";
 import type { HttpClient } from "../http-client.ts";
 
 export class ReleaseWatch {

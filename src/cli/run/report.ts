@@ -5,7 +5,7 @@
  */
 
 import type { BlockerView, WaitsForView } from "../../api/types.ts";
-import { parseProblem } from "../../clients/typescript/cli-values.ts";
+import { parseProblem } from "../../clients/typescript/values/index.ts";
 import type { CliFailure } from "../exit-codes.ts";
 import { createOutput, type Output } from "../output.ts";
 

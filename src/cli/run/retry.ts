@@ -3,9 +3,9 @@
  * the job as done.
  */
 
-import type { ClientSession } from "../../clients/typescript/cli-claims.ts";
-import { sleep } from "../../clients/typescript/cli-requests.ts";
-import { problemOf } from "../../clients/typescript/cli-values.ts";
+import type { ClientSession } from "../../clients/typescript/session/index.ts";
+import { sleep } from "../../clients/typescript/transport/index.ts";
+import { problemOf } from "../../clients/typescript/values/index.ts";
 import { detailOf } from "../api-failure.ts";
 import { CliError } from "../exit-codes.ts";
 import type { ApiResponse } from "../http-client.ts";

@@ -6,15 +6,15 @@
 
 import { randomBytes } from "node:crypto";
 import type { ClusterView, SessionView } from "../../api/types.ts";
-import type { ClaimStatus, ClientSession } from "../../clients/typescript/cli-claims.ts";
-import { namedOwnerId } from "../../clients/typescript/cli-requests.ts";
+import { namedOwnerId } from "../../clients/typescript/protocol/index.ts";
+import type { ClaimStatus, ClientSession } from "../../clients/typescript/session/index.ts";
 import {
   isOnlyPermits,
   parseProblem,
   type RequestedResources,
   viewOf,
-} from "../../clients/typescript/cli-values.ts";
-import { type HeldClaim } from "../claims.ts";
+} from "../../clients/typescript/values/index.ts";
+import type { HeldClaim } from "../claims.ts";
 import { CliError, type CliFailure, exitCodes } from "../exit-codes.ts";
 import type { HttpClient } from "../http-client.ts";
 import { holderOf, sessionIdOf } from "../operands.ts";

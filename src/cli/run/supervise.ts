@@ -10,14 +10,14 @@
  */
 
 import { printable } from "../../base/printable.ts";
+import type { Hold } from "../../clients/typescript/acquire/index.ts";
 import type {
   ClaimStatus,
   ClientSession,
-  Hold,
   LeaseEnd,
   LeaseOver,
   Revoke,
-} from "../../clients/typescript/cli-claims.ts";
+} from "../../clients/typescript/session/index.ts";
 import { age, formatLeaseLoss } from "../messages.ts";
 import type { ForwardedSignal, RunSignals } from "../signals.ts";
 import { killAtMs, maxHoldTimes, type RunPlan } from "./plan.ts";

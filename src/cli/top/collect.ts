@@ -7,7 +7,7 @@
 import { setMaxListeners } from "node:events";
 import { clusterHeader } from "../../api/frames.ts";
 import type { ClusterView, ListView, LockView, MemberView, SemaphoreView } from "../../api/types.ts";
-import { deriveController, exchange } from "../../clients/typescript/cli-requests.ts";
+import { deriveController, exchange } from "../../clients/typescript/transport/index.ts";
 import { mustSucceed } from "../api-failure.ts";
 import { fetchLeaderView, hasCounts } from "../commands/cluster.ts";
 import { CliError } from "../exit-codes.ts";

@@ -2,6 +2,7 @@
 import type { JobOutcome, TerminationCause } from "../../../base/job-outcomes.ts";
 import type { SendRequest } from "../routing/try.ts";
 import type { ApiResponse } from "../values/responses.ts";
+import { sendWithFallback } from "./older-nodes.ts";
 
 export interface JobReport {
   readonly outcome: JobOutcome;
@@ -42,7 +43,7 @@ export function reportStep(
   return send({ method: "POST", path, sessionId, body: { ...report }, ...limits });
 }
 
-export async function releaseWithReport(
+export function releaseWithReport(
   send: SendRequest,
   { sessionId, claimId }: ReportedHold,
   report: JobReport,
@@ -50,9 +51,10 @@ export async function releaseWithReport(
 ): Promise<ApiResponse> {
   const request = { method: "DELETE", path: `/v1/claims/${claimId}`, sessionId, ...limits } as const;
   // Release 0.4.0 accepts only the exit code, and earlier ones accept neither.
-  for (const body of [{ ...report }, { exitCode: report.exitCode }]) {
-    const response = await send({ ...request, body });
-    if (response.status !== 422) return response;
-  }
-  return send(request);
+  return sendWithFallback(
+    send,
+    { ...request, body: { ...report } },
+    { ...request, body: { exitCode: report.exitCode } },
+    request,
+  );
 }

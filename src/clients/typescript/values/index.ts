@@ -1,9 +1,5 @@
-/**
- * The library's interface to the CLI and the bridges: values, errors and response parsers. Nothing here does I/O.
- * The CLI imports only the three `cli-*` modules and the public client, and each command loads only what it needs.
- */
-
-export { olderLeader } from "./protocol/notes.ts";
+/** The entry point for the CLI and the bridges: errors, resources and response parsers. */
+export { defaultLabel } from "./default-label.ts";
 export {
   ClosedError,
   expectView,
@@ -11,7 +7,7 @@ export {
   LockLostError,
   NotAcquiredError,
   RefusedError,
-} from "./values/errors.ts";
+} from "./errors.ts";
 export {
   isOnlyPermits,
   type LockResource,
@@ -22,8 +18,9 @@ export {
   resourcesIn,
   wantedName,
   withoutRepeats,
-} from "./values/resources.ts";
+} from "./resources.ts";
 export {
+  type ApiResponse,
   type ClaimResponse,
   fieldErrorsOf,
   isInvalidField,
@@ -34,4 +31,4 @@ export {
   problemOf,
   type RawResponse,
   viewOf,
-} from "./values/responses.ts";
+} from "./responses.ts";
