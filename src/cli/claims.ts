@@ -32,18 +32,20 @@ import { sessionLost } from "./sessions.ts";
 export interface ClaimRequest
   extends Pick<
     AcquireRequest,
-    "wanted" | "lockDelayMs" | "maxHoldMs" | "minHoldMs" | "latest" | "latestNumber" | "owner"
+    | "wanted"
+    | "lockDelayMs"
+    | "maxHoldMs"
+    | "minHoldMs"
+    | "latest"
+    | "latestNumber"
+    | "owner"
+    | "scope"
+    | "enclosing"
   > {
-  /** True if the claim is released as soon as the command exits. */
-  readonly isScoped?: boolean;
-  /** True if a scoped claim can be retried under a new owner. */
-  readonly canChangeOwner?: boolean;
   readonly metadata?: Readonly<Record<string, string>> | undefined;
   readonly client: HttpClient;
   readonly session: ClientSession;
   readonly deadline: WaitDeadline;
-  /** True if the session's named holder keeps the claim after the command has exited. */
-  readonly isKept?: boolean;
   /** True for a campaign. */
   readonly isStandby?: boolean;
   readonly signal: AbortSignal;
@@ -70,26 +72,9 @@ export class WaitDeadline {
   }
 }
 
-/** Whose hold a command relies on, and therefore who ends it. */
-export type Ownership =
-  /** The command opened the session. It releases the claim and closes the session. */
-  | "own-session"
-  /** The command releases the claim, but the session is another process's. */
-  | "borrowed-session"
-  /** The command acquired the claim for a named holder, which keeps it. */
-  | "named-holder"
-  /** An enclosing run or the named holder already had the hold, and keeps it. */
-  | "enclosing-hold";
-
 export interface HeldClaim {
   readonly hold: Hold;
   readonly view: HeldClaimView;
-  readonly ownership: Ownership;
-}
-
-/** Returns true if the hold outlives the command, which must therefore not release it. */
-export function outlivesCommand(ownership: Ownership): boolean {
-  return ownership === "named-holder" || ownership === "enclosing-hold";
 }
 
 /** Timeout for releasing or cancelling a claim. */
@@ -100,7 +85,7 @@ export const releaseMsMax = 5_000;
  * was lost. On abort, rejects with the signal's reason.
  */
 export async function claim(request: ClaimRequest): Promise<HeldClaim> {
-  const { client, session, deadline, metadata, isKept, signal, beforeRequest, waiting } = request;
+  const { client, session, deadline, metadata, signal, beforeRequest, waiting } = request;
   const cleanups: Promise<unknown>[] = [];
   try {
     const result = await acquireByLongPoll(
@@ -109,9 +94,8 @@ export async function claim(request: ClaimRequest): Promise<HeldClaim> {
         ...request,
         metadata,
         waitMs: deadline.leftMs(),
-        scope: scopeOf(request),
         trackCleanup: (work) => void cleanups.push(work),
-        onScopedHold: (blocker) => waiting(waitingBehind(blocker)),
+        onRunHold: (blocker) => waiting(waitingBehind(blocker)),
       },
       {
         signal,
@@ -121,21 +105,13 @@ export async function claim(request: ClaimRequest): Promise<HeldClaim> {
       },
     );
     if (result.kind === "denied") throw denialFailure(result, session);
-    const { hold, claim: view } = result;
-    if (result.kind === "already-held") return { hold, view, ownership: "enclosing-hold" };
-    if (isKept === true) return { hold, view, ownership: "named-holder" };
-    return { hold, view, ownership: session.isOwn ? "own-session" : "borrowed-session" };
+    return { hold: result.hold, view: result.claim };
   } catch (error) {
     // A session opened for this claim is closed afterward, which also ends the claim. If the session is
     // borrowed, wait until the claim has been released.
-    if (!session.isOwn) await Promise.race([Promise.all(cleanups), sleep(releaseMsMax)]);
+    if (session.kind !== "own") await Promise.race([Promise.all(cleanups), sleep(releaseMsMax)]);
     throw error instanceof HoldfastError ? libraryFailure(error, session) : error;
   }
-}
-
-function scopeOf({ isScoped, canChangeOwner }: ClaimRequest): AcquireRequest["scope"] {
-  if (isScoped !== true) return "owner";
-  return canChangeOwner === true ? "separable-run" : "run";
 }
 
 /**
@@ -143,7 +119,8 @@ function scopeOf({ isScoped, canChangeOwner }: ClaimRequest): AcquireRequest["sc
  * on them has stopped. `held` is undefined if no claim was granted.
  */
 export async function abandon(client: HttpClient, session: ClientSession, held?: HeldClaim): Promise<void> {
-  if (held?.ownership === "borrowed-session")
+  // Closing the session would release the claim too.
+  if (held?.hold.policy.releasedBy === "caller" && !held.hold.policy.closesSession)
     await endClaim(client.request, session.id, held.hold.claimId, releaseMsMax).catch(() => {});
   await session.close();
 }
@@ -228,7 +205,7 @@ function libraryFailure(error: HoldfastError, session: ClientSession): CliError 
   if (!(error instanceof LockLostError))
     return new CliError({ exitCode: exitCodes.unavailable, code: error.code, detail: error.message }, error);
   const { lock, reason } = error;
-  if (!session.isNamedHolder) return sessionLost({ kind: "claim-ended", reason });
+  if (session.kind !== "named") return sessionLost({ kind: "claim-ended", reason });
   // Another command of the same named holder lost the lock.
   const detail = `${printable(lock)} was lost (${reason}); other clients may have acquired it since`;
   return new CliError({ exitCode: exitCodes.lost, code: "hold-lost", detail });

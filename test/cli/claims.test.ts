@@ -25,7 +25,15 @@ it("a command waiting for a lock keeps each long poll shorter than a proxy's idl
   setup.atEnd(() => session.close());
   const requestSpy = vi.spyOn(client, "request");
   const wanted = { lock: "deploy", mode: "exclusive" } as const;
-  const waiting = claim({ client, session, wanted, signal, waiting: () => undefined, ...rest });
+  const waiting = claim({
+    scope: "session",
+    client,
+    session,
+    wanted,
+    signal,
+    waiting: () => undefined,
+    ...rest,
+  });
   const polls = () =>
     requestSpy.mock.calls.map(([request]) => request).filter(({ method }) => method === "GET");
   await until(() => polls().length === 2);

@@ -2,6 +2,7 @@
 import { afterEach, beforeEach, expect, it, vi } from "vitest";
 import { finish } from "../../src/cli/run/finish.ts";
 import { type Supervised, supervise } from "../../src/cli/run/supervise.ts";
+import { holdPolicyOf } from "../../src/clients/typescript/acquire/hold-policy.ts";
 
 beforeEach(() => void vi.useFakeTimers());
 afterEach(() => void vi.useRealTimers());
@@ -51,7 +52,8 @@ it("notices that killed leftovers have exited before --max-hold ends the hold", 
 it("retries the report of a named holder's monitored step for --timeout", async () => {
   const client = { timeoutMs: 42_000, request: vi.fn(async () => ({ status: 200, body: {} })) };
   const parts = { client, plan: { name: "job", overdueAfterMs: 1_000 }, options: {}, signals, report };
-  const args = [parts, { hold, ownership: "named-holder" }, { child, session }];
+  const policy = holdPolicyOf({ ...hold, session: "named", scope: "named-holder", isReused: false });
+  const args = [parts, { hold: { ...hold, policy } }, { child, session }];
 
   await finish(...(args as unknown as Parameters<typeof finish>));
 

@@ -12,7 +12,7 @@ import { untilAborted } from "../../clients/typescript/transport/index.ts";
 import { isOnlyPermits, wantedName } from "../../clients/typescript/values/index.ts";
 import { apiFailure } from "../api-failure.ts";
 import { ClaimFile } from "../claim-file.ts";
-import { abandon, claim, type HeldClaim, outlivesCommand, releaseMsMax, WaitDeadline } from "../claims.ts";
+import { abandon, claim, type HeldClaim, releaseMsMax, WaitDeadline } from "../claims.ts";
 import type { Online } from "../declare.ts";
 import { CliError, exitCodes, usageError } from "../exit-codes.ts";
 import { connect, type HttpClient } from "../http-client.ts";
@@ -48,13 +48,13 @@ export async function acquire({ operands, options, output }: Online<AcquireOptio
     if (holder !== undefined) session = await openNamed(client, { name: holder, ttlMs, label, signal });
     else if (id === undefined) session = await openSession(client, { ttlMs, label, signal });
     else session = await borrowSession(client, id, signal);
-    const ids = { lock: name, sessionId: session.id, ownSession: session.isOwn };
+    const ids = { lock: name, sessionId: session.id, ownSession: session.kind === "own" };
     held = await claim({
       client,
       session,
       wanted,
       deadline: new WaitDeadline(options.nonblock === true ? 0 : options.wait),
-      isKept: holder !== undefined,
+      scope: holder === undefined ? "session" : "named-holder",
       lockDelayMs: options.lockDelay,
       maxHoldMs: options.maxHold,
       latest: options.latest,
@@ -73,7 +73,7 @@ export async function acquire({ operands, options, output }: Online<AcquireOptio
     if (options.keep !== true) {
       await refresh(session, claimId);
       file?.write({ ...ids, claimId, fence, endpoints: client.endpoints });
-      if (session.isOwn || holder !== undefined)
+      if (session.kind === "own" || holder !== undefined)
         reportTimeLeft(output, session, claimId, { holder, claimFile });
       return exitCodes.ok;
     }
@@ -177,7 +177,7 @@ async function keep(holding: {
     return exitCodes.lost;
   }
   // Other commands may be working under such a hold.
-  if (outlivesCommand(held.ownership)) return exitCodes.ok;
+  if (hold.policy.releasedBy !== "caller") return exitCodes.ok;
   const response = await endClaim(client.request, session.id, claimId, releaseMsMax).catch(
     (error: unknown) => {
       if (!(error instanceof CliError)) throw error;

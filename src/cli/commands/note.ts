@@ -11,6 +11,7 @@ import { usageError } from "../exit-codes.ts";
 import { connect, type HttpClient } from "../http-client.ts";
 import { formatNoteLine } from "../messages.ts";
 import { claimIdOf, lockNameOf, noteOf, sessionIdOf } from "../operands.ts";
+import { readEnclosing } from "../run/enclosing.ts";
 import { enclosingHolds, lockNamesOf } from "../run/nesting.ts";
 
 export interface NoteOptions {
@@ -25,7 +26,7 @@ export async function note({ operands, options, output }: Online<NoteOptions>): 
   const { claimFile } = options;
   const record = claimFile === undefined ? undefined : readClaimFile(claimFile);
   const named = record?.claimId ?? options.claim;
-  const { HOLDFAST_CLAIM: enclosingClaim, HOLDFAST_LOCK: enclosingLock } = process.env;
+  const { claimId: enclosingClaim, lock: enclosingLock } = readEnclosing();
   const claimId = named ?? enclosingClaim;
   if (claimId === undefined)
     throw usageError("no claim given: run this inside `holdfast run`, or pass --claim or --claim-file");

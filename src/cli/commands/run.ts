@@ -6,19 +6,19 @@
 
 import type { JobReport } from "../../clients/typescript/protocol/index.ts";
 import { sleep } from "../../clients/typescript/transport/index.ts";
-import { outlivesCommand } from "../claims.ts";
 import type { Invocation } from "../declare.ts";
 import { CliError, exitCodes } from "../exit-codes.ts";
 import { connect, type HttpClient } from "../http-client.ts";
 import { Acquisition, type RunParts } from "../run/acquisition.ts";
+import { commandEnvironment } from "../run/enclosing.ts";
 import { finish, reportKept } from "../run/finish.ts";
-import { monitoringEnvironment, startAttempt } from "../run/monitoring.ts";
+import { startAttempt } from "../run/monitoring.ts";
 import { isDue, noteHoldOf } from "../run/once.ts";
 import { exitCodeBeforeStart, planRun, type RunOptions, type RunPlan } from "../run/plan.ts";
 import { checkCommand, isOnTerminal, startChild } from "../run/process/child.ts";
 import { ReleaseWatch } from "../run/release-watch.ts";
 import { createRunReport } from "../run/report.ts";
-import { type Acquired, childEnvironment } from "../run/session.ts";
+import type { Acquired } from "../run/session.ts";
 import { supervise } from "../run/supervise.ts";
 import { sessionLost } from "../sessions.ts";
 import { type StopReason, signalExitCode, watchRunSignals } from "../signals.ts";
@@ -131,9 +131,9 @@ class Run {
     const stopped = signals.untilStopped();
     try {
       const acquired = await this.#acquisition.acquire(stopped);
-      await startAttempt(this.#parts, acquired.session, acquired.held, stopped);
+      await startAttempt(this.#parts, acquired.session, acquired.held.hold, stopped);
       if (await this.#isDue(acquired, stopped)) return await this.#runCommand(acquired, stopped);
-      if (acquired.held.ownership === "named-holder") reportKept(this.#parts, acquired.session);
+      if (acquired.held.hold.policy.releasedBy === "named-holder") reportKept(this.#parts, acquired.session);
       await this.#acquisition.abandon({ outcome: "skipped" });
       return exitCodes.ok;
     } catch (error) {
@@ -161,21 +161,27 @@ class Run {
   async #runCommand(acquired: Acquired, stopped: AbortSignal): Promise<number> {
     const { plan, client, signals, report } = this.#parts;
     const { held, session, isNested, lockDelayMs, guard } = acquired;
-    const { hold, ownership } = held;
+    const { hold } = held;
+    const { releasedBy, watchesClaim, watchesSession } = hold.policy;
     const { file, args, ignored, maxHoldMs = Infinity } = plan;
     // If this run relies on an enclosing run's hold, track its maximum hold time locally, because the cluster
     // enforces only the enclosing run's limit.
-    const clusterLimitMs = ownership === "enclosing-hold" ? Infinity : hold.untilMs;
+    const clusterLimitMs = releasedBy === "earlier-holder" ? Infinity : hold.untilMs;
     const maxHoldUntilMs = Math.min(session.clock.now() + maxHoldMs, clusterLimitMs);
     const isTerminal = isOnTerminal();
-    const environment = { ...childEnvironment(acquired, client), ...monitoringEnvironment(plan, held) };
+    const environment = commandEnvironment({
+      ...acquired,
+      sessionId: session.id,
+      endpoints: client.endpoints,
+      isMonitored: plan.overdueAfterMs !== undefined,
+    });
     // Yield to the event loop so that pending signals are handled before the final check.
     await new Promise((resolve) => setImmediate(resolve));
     await new Promise((resolve) => setImmediate(resolve));
     stopped.throwIfAborted();
     for (const status of [session.statusOf(hold.claimId), guard?.()])
       if (status?.kind === "over") throw sessionLost(status.over);
-    const watch = outlivesCommand(ownership) ? new ReleaseWatch(client, session, hold.claimId) : undefined;
+    const watch = watchesClaim ? new ReleaseWatch(client, session, hold.claimId) : undefined;
     const hasOwnSession = !isTerminal && !isNested;
     const termination = {
       signal: `SIG${plan.onLost}`,
@@ -207,12 +213,12 @@ class Run {
       report,
     });
     const poll = (): void => {
-      if (session.isNamedHolder) void session.verify(verifyIntervalMs);
+      if (watchesSession) void session.verify(verifyIntervalMs);
       void watch?.poll(verifyIntervalMs);
     };
-    const isPolling = session.isNamedHolder || watch !== undefined;
+    const isPolling = watchesSession || watchesClaim;
     const pollTimer = isPolling
-      ? setInterval(poll, session.isNamedHolder ? verifyIntervalMs : coveredPollIntervalMs)
+      ? setInterval(poll, watchesSession ? verifyIntervalMs : coveredPollIntervalMs)
       : undefined;
     const end = await supervising
       .catch((error: unknown) => {

@@ -6,6 +6,7 @@
 import { basename } from "node:path";
 import type { HeldClaimView, WaitingClaimView } from "../../api/types.ts";
 import { printable } from "../../base/printable.ts";
+import type { ClaimScope } from "../../clients/typescript/acquire/index.ts";
 import type { JobReport } from "../../clients/typescript/protocol/index.ts";
 import type { ClientSession } from "../../clients/typescript/session/index.ts";
 import { deriveController } from "../../clients/typescript/transport/index.ts";
@@ -15,21 +16,14 @@ import {
   parseProblem,
   requestedResources,
 } from "../../clients/typescript/values/index.ts";
-import {
-  abandon,
-  type ClaimRequest,
-  claim,
-  type HeldClaim,
-  outlivesCommand,
-  releaseMsMax,
-  WaitDeadline,
-} from "../claims.ts";
+import { abandon, type ClaimRequest, claim, type HeldClaim, releaseMsMax, WaitDeadline } from "../claims.ts";
 import { CliError } from "../exit-codes.ts";
 import type { HttpClient } from "../http-client.ts";
 import { age, formatWaiting } from "../messages.ts";
 import { openSession } from "../sessions.ts";
 import type { RunSignals } from "../signals.ts";
 import { isOrphanedIn } from "./borrowers.ts";
+import { readEnclosing } from "./enclosing.ts";
 import { sendReport } from "./monitoring.ts";
 import { claimNested, enclosingHolds } from "./nesting.ts";
 import { freeGuardOf } from "./once.ts";
@@ -98,7 +92,7 @@ export class Acquisition {
     const session = this.#session;
     const held = this.#held;
     if (session === undefined) return;
-    if (held !== undefined) await sendReport(this.#parts, session, held, jobReport, releaseMsMax);
+    if (held !== undefined) await sendReport(this.#parts, session, held.hold, jobReport, releaseMsMax);
     await abandon(this.#parts.client, session, held);
   }
 
@@ -151,7 +145,7 @@ export class Acquisition {
     // if this node is down.
     const [lockDelayMs, holds] = await Promise.all([
       options.lockDelay ?? lockDelayOf(client, session, signal),
-      session.isOwn ? [] : enclosingHolds(client, signal),
+      session.kind === "own" ? [] : enclosingHolds(client, signal),
       client.learnMembers(),
     ]);
     this.#warnOfGrace(lockDelayMs);
@@ -159,7 +153,7 @@ export class Acquisition {
     const { latest, newer } = options;
     const rank = { latest, latestNumber: latest === undefined ? undefined : newer };
     // Permits are always released when the command that acquired them exits.
-    const isKept = options.as !== undefined && !isOnlyPermits(wanted);
+    const scope: ClaimScope = options.as === undefined || isOnlyPermits(wanted) ? "run" : "named-holder";
     const request = {
       session,
       wanted,
@@ -167,8 +161,8 @@ export class Acquisition {
       maxHoldMs,
       minHoldMs,
       ...rank,
-      isKept,
-      isScoped: !isKept,
+      scope,
+      enclosing: readEnclosing(),
       isStandby: plan.isElection,
       signal,
     };
@@ -191,7 +185,7 @@ export class Acquisition {
     this.#reportAcquired(held);
     const claimIds = [...new Set([...holds, held.hold].map(({ claimId }) => claimId))];
     const acquired = { ...opened, owner, held, lockDelayMs, claimIds, guard: undefined };
-    const isShared = outlivesCommand(held.ownership);
+    const isShared = held.hold.policy.releasedBy !== "caller";
     return plan.once !== undefined && isShared ? this.#guard(acquired, holds, signal) : acquired;
   }
 
@@ -216,8 +210,9 @@ export class Acquisition {
       lockDelayMs,
       maxHoldMs: undefined,
       owner: undefined,
+      scope: "session",
       signal,
-    };
+    } as const;
     const { claimId } = (await this.#wait(name, (waiting) => claim({ ...request, ...waiting }))).hold;
     return { ...acquired, claimIds: [...claimIds, claimId], guard: () => session.statusOf(claimId) };
   }
@@ -270,13 +265,13 @@ export class Acquisition {
     report.warn("grace", `warning: ${text}`, fields);
   }
 
-  #reportAcquired({ hold, ownership }: HeldClaim): void {
+  #reportAcquired({ hold }: HeldClaim): void {
     const { name, claimId, fence } = hold;
     const waitedMs = performance.now() - this.#startedMs;
     const fields = { lock: name, claimId, fence, waitedMs: Math.round(waitedMs) };
     const holder = enclosingHolder(this.#parts);
     const [event, text] =
-      ownership === "enclosing-hold"
+      hold.policy.releasedBy === "earlier-holder"
         ? [
             "covered",
             `${name} is already held by ${holder} (fence ${fence}); reusing that hold, which stays in place when the command exits`,

@@ -7,16 +7,22 @@
  * nested run moves to its own session before it starts its command.
  */
 import type { ClaimView, SessionView } from "../../api/types.ts";
-import { type ClientSession, isScopedClaim } from "../../clients/typescript/session/index.ts";
+import type { HoldPolicy } from "../../clients/typescript/acquire/index.ts";
+import { type ClientSession, isRunClaim } from "../../clients/typescript/session/index.ts";
 import { viewOf } from "../../clients/typescript/values/index.ts";
 import { mustSucceed } from "../api-failure.ts";
 import { releaseMsMax } from "../claims.ts";
 import type { HttpClient } from "../http-client.ts";
-import { readEnclosingClaims } from "./enclosing-claims.ts";
+import { readEnclosing } from "./enclosing.ts";
+import { fetchEnclosingClaims } from "./enclosing-claims.ts";
 
-/** A session that stays open is renewed by the nested runs, and expires after the last one. */
-export async function closeUnlessBorrowed(client: HttpClient, session: ClientSession): Promise<void> {
-  if (session.isOwn && !session.isOver && (await mayHaveNestedClaims(client, session))) session.stop();
+/** Stops renewing in any case. A session that stays open for nested runs expires after the last one. */
+export async function closeUnlessBorrowed(
+  client: HttpClient,
+  session: ClientSession,
+  { closesSession }: HoldPolicy,
+): Promise<void> {
+  if (closesSession && !session.isOver && (await mayHaveNestedClaims(client, session))) session.stop();
   else await session.close();
 }
 
@@ -29,8 +35,8 @@ export async function isOrphanedIn(
   sessionId: string,
   signal: AbortSignal,
 ): Promise<boolean> {
-  if (process.env["HOLDFAST_RUN_SESSION"] !== sessionId) return false;
-  const responses = await readEnclosingClaims(client, signal);
+  if (readEnclosing().runSessionId !== sessionId) return false;
+  const responses = await fetchEnclosingClaims(client, signal);
   if (responses.length === 0 || responses.some(({ status }) => status === 403)) return false;
   return responses
     .filter(({ status }) => status !== 404)
@@ -50,5 +56,5 @@ async function mayHaveNestedClaims(client: HttpClient, { id }: ClientSession): P
     .then(viewOf<SessionView>, () => undefined);
   if (view === undefined) return true;
   const { claims = [], claimCount = 0 } = view;
-  return claimCount > claims.length || claims.some(({ claimId }) => isScopedClaim(claimId));
+  return claimCount > claims.length || claims.some(({ claimId }) => isRunClaim(claimId));
 }

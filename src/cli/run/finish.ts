@@ -1,5 +1,5 @@
 /**
- * Ends a run after all of its command's processes have exited: records the job, ends the hold as its ownership
+ * Ends a run after all of its command's processes have exited: records the job, ends the hold as its policy
  * requires, and reports the outcome (`outcome.ts`).
  */
 
@@ -8,7 +8,7 @@ import { shellQuote } from "../../base/shell-quote.ts";
 import { type JobReport, recordOnce, releaseWithReport } from "../../clients/typescript/protocol/index.ts";
 import type { ClientSession } from "../../clients/typescript/session/index.ts";
 import { sleep } from "../../clients/typescript/transport/index.ts";
-import { type HeldClaim, outlivesCommand, releaseMsMax } from "../claims.ts";
+import { type HeldClaim, releaseMsMax } from "../claims.ts";
 import { exitCodes } from "../exit-codes.ts";
 import { age, formatNoteLine } from "../messages.ts";
 import { enclosingHolder, type RunParts } from "./acquisition.ts";
@@ -35,7 +35,7 @@ interface Ending extends RunParts, HeldClaim, SupervisionEnd {
 /** Timeout for acknowledging that a hold has ended. */
 const acknowledgeMsMax = 2_000;
 
-/** `watch` is defined if the hold outlives the command. */
+/** `watch` is defined if the policy has `watchesClaim`. */
 export async function finish(
   parts: RunParts,
   held: HeldClaim,
@@ -48,7 +48,7 @@ export async function finish(
   // No release will be sent, so check explicitly that the lock was held until the end.
   if (watch !== undefined && cause === undefined)
     await Promise.all([
-      session.isNamedHolder && session.verify(acknowledgeMsMax),
+      hold.policy.watchesSession && session.verify(acknowledgeMsMax),
       watch.poll(acknowledgeMsMax),
     ]);
   watch?.stop();
@@ -89,15 +89,15 @@ async function acknowledgeLoss(
   { over, isOwnLease }: EndCause & { readonly kind: "lost" },
   facts: AttemptFacts,
 ): Promise<AttemptFacts> {
-  const { session, hold, ownership } = ending;
+  const { session, hold } = ending;
   // The cluster may still have the hold, and would then see no reason for its end.
   const report = (): Promise<void> =>
-    sendReport(ending, session, ending, reportOf(ending, facts), acknowledgeMsMax);
+    sendReport(ending, session, hold, reportOf(ending, facts), acknowledgeMsMax);
   if (over.kind !== "lapsed" || !isOwnLease) {
     if (!isOwnLease) await report();
-    if (session.isOwn) await session.verify(acknowledgeMsMax);
-    await closeUnlessBorrowed(ending.client, session);
-  } else if (ownership !== "enclosing-hold") {
+    if (hold.policy.closesSession) await session.verify(acknowledgeMsMax);
+    await closeUnlessBorrowed(ending.client, session, hold.policy);
+  } else if (hold.policy.releasedBy !== "earlier-holder") {
     await Promise.race([report().then(() => session.releaseInTheEnd(hold.claimId)), sleep(acknowledgeMsMax)]);
   }
   return facts;
@@ -127,17 +127,18 @@ async function recordIfDone(ending: Ending, facts: AttemptFacts): Promise<Attemp
 
 /** Returns the final facts: the command may turn out to have run unprotected. */
 async function endHold(ending: Ending, facts: AttemptFacts, wasHeld: boolean): Promise<AttemptFacts> {
-  const { ownership, hold, session } = ending;
+  const { hold, session } = ending;
+  const { releasedBy } = hold.policy;
   if (facts.wasUnprotected) {
-    if (!outlivesCommand(ownership)) await closeUnlessBorrowed(ending.client, session);
+    if (releasedBy === "caller") await closeUnlessBorrowed(ending.client, session, hold.policy);
     return facts;
   }
-  if (!outlivesCommand(ownership)) return release(ending, facts, wasHeld);
+  if (releasedBy === "caller") return release(ending, facts, wasHeld);
   if (!wasHeld) return reportUnprotected(ending, facts, `${enclosingHolder(ending)} lost ${hold.name}`);
   // An attempt that stays unreported counts as terminated when the hold ends, so wait out an outage.
   const timeoutMs = ending.plan.overdueAfterMs === undefined ? releaseMsMax : ending.client.timeoutMs;
-  await sendReport(ending, session, ending, reportOf(ending, facts), timeoutMs);
-  if (ownership === "named-holder") reportKept(ending, session);
+  await sendReport(ending, session, hold, reportOf(ending, facts), timeoutMs);
+  if (releasedBy === "named-holder") reportKept(ending, session);
   return facts;
 }
 
@@ -153,7 +154,7 @@ async function release(ending: Ending, facts: AttemptFacts, wasHeld: boolean): P
     report.warn("unreleased", text, { lock: name, leftMs: Math.floor(released.leftMs) });
     return facts;
   }
-  await closeUnlessBorrowed(client, session);
+  await closeUnlessBorrowed(client, session, hold.policy);
   if (released.kind === "lost")
     return cause === undefined ? reportUnprotected(ending, facts, released.detail) : facts;
   report.info("released", `released ${name}`, { lock: name });

@@ -1,6 +1,7 @@
 /** Reports a run's attempt to the cluster. Monitoring never keeps a command from running. */
 import type { JobsView } from "../../api/types.ts";
 import { isUnsuccessful } from "../../base/job-outcomes.ts";
+import type { Hold } from "../../clients/typescript/acquire/index.ts";
 import {
   type JobReport,
   releaseWithReport,
@@ -10,7 +11,6 @@ import {
 import type { ClientSession } from "../../clients/typescript/session/index.ts";
 import { viewOf } from "../../clients/typescript/values/index.ts";
 import { detailOf } from "../api-failure.ts";
-import { type HeldClaim, outlivesCommand } from "../claims.ts";
 import { CliError } from "../exit-codes.ts";
 import type { HttpClient } from "../http-client.ts";
 import type { RunPlan } from "./plan.ts";
@@ -28,15 +28,15 @@ const startMsMax = 5_000;
 export async function startAttempt(
   { plan, client, report }: MonitoringParts,
   session: ClientSession,
-  { hold: { claimId }, ownership }: HeldClaim,
+  { claimId, policy }: Hold,
   signal: AbortSignal,
 ): Promise<void> {
-  if (plan.overdueAfterMs === undefined || inherited("HOLDFAST_MONITORED").includes(claimId)) return;
+  if (plan.overdueAfterMs === undefined || !policy.canStartAttempt) return;
   const limits = { timeoutMs: startMsMax, signal };
   const why = await startJob(
     client.request,
     { sessionId: session.id, claimId },
-    { overdueAfterMs: plan.overdueAfterMs, step: outlivesCommand(ownership) },
+    { overdueAfterMs: plan.overdueAfterMs, step: policy.report !== "release" },
     limits,
   ).then(
     (response) => {
@@ -52,25 +52,21 @@ export async function startAttempt(
     report.warn("unmonitored", `warning: ${plan.name} runs without monitoring: ${why}`, { lock: plan.name });
 }
 
-/** Sends the report once, with a release unless the hold outlives the command. Never rejects. */
+/** Sends the report once, as the hold's policy requires. Never rejects. */
 export async function sendReport(
   { plan, client }: MonitoringParts,
   session: ClientSession,
-  { hold: { claimId, name }, ownership }: HeldClaim,
+  { claimId, name, policy }: Hold,
   jobReport: JobReport,
   timeoutMs: number,
 ): Promise<void> {
-  // An enclosing run reports its own outcome, which is not that of each command inside it.
-  const isCovered =
-    ownership === "enclosing-hold" &&
-    (!session.isNamedHolder || inherited("HOLDFAST_CLAIMS").includes(claimId));
-  if (isCovered && (plan.overdueAfterMs === undefined || inherited("HOLDFAST_MONITORED").includes(claimId)))
-    return;
+  const isMonitored = plan.overdueAfterMs !== undefined;
+  if (policy.report === "none" || (policy.report === "step-if-monitored" && !isMonitored)) return;
   // The report would end the attempt of a monitored step, which is still running or has been killed.
-  const isOtherStep = outlivesCommand(ownership) && plan.overdueAfterMs === undefined;
+  const isOtherStep = policy.report === "step" && !isMonitored;
   if (isOtherStep && !isUnsuccessful(jobReport.outcome) && (await mayHaveAttempt(client, name, timeoutMs)))
     return;
-  const send = outlivesCommand(ownership) ? reportStep : releaseWithReport;
+  const send = policy.report === "release" ? releaseWithReport : reportStep;
   const report = { ...jobReport, jobKey: plan.once?.note };
   await send(client.request, { sessionId: session.id, claimId }, report, { timeoutMs }).catch(() => {});
 }
@@ -81,16 +77,4 @@ async function mayHaveAttempt(client: HttpClient, name: string, timeoutMs: numbe
   if (response === undefined) return true;
   const jobs = viewOf<JobsView>(response)?.items ?? [];
   return jobs.some((job) => job.name === name && job.runningSince !== undefined);
-}
-
-/** Returns the variable that keeps a nested run under the same hold from ending this run's attempt. */
-export function monitoringEnvironment(plan: RunPlan, { hold }: HeldClaim): NodeJS.ProcessEnv {
-  if (plan.overdueAfterMs === undefined) return {};
-  return {
-    HOLDFAST_MONITORED: [...inherited("HOLDFAST_MONITORED"), hold.claimId].join(" "),
-  };
-}
-
-function inherited(variable: "HOLDFAST_CLAIMS" | "HOLDFAST_MONITORED"): readonly string[] {
-  return process.env[variable]?.split(" ") ?? [];
 }

@@ -6,13 +6,13 @@
 
 import type { ClaimView, HeldClaimView } from "../../api/types.ts";
 import { hasResource, holdOfOwner } from "../../clients/typescript/acquire/index.ts";
-import { isScopedClaim } from "../../clients/typescript/session/index.ts";
+import { isRunClaim } from "../../clients/typescript/session/index.ts";
 import { namesIn, parseProblem, resourcesIn } from "../../clients/typescript/values/index.ts";
 import { mustSucceed } from "../api-failure.ts";
 import { type ClaimRequest, claim, type HeldClaim } from "../claims.ts";
 import { CliError, exitCodes } from "../exit-codes.ts";
 import type { HttpClient } from "../http-client.ts";
-import { readEnclosingClaims } from "./enclosing-claims.ts";
+import { fetchEnclosingClaims } from "./enclosing-claims.ts";
 import { newOwner } from "./session.ts";
 
 /** Returns the enclosing runs' claims that are still held, outermost first. Rejects with CliError. */
@@ -20,7 +20,7 @@ export async function enclosingHolds(
   client: HttpClient,
   signal?: AbortSignal,
 ): Promise<readonly HeldClaimView[]> {
-  const responses = await readEnclosingClaims(client, signal);
+  const responses = await fetchEnclosingClaims(client, signal);
   // Skip claims that belong to another cluster or token.
   const found = responses.filter(({ status }) => status !== 404 && status !== 403);
   return found.map((response) => mustSucceed<ClaimView>(response).body).filter((one) => one.state === "held");
@@ -30,7 +30,7 @@ export function lockNamesOf({ resources }: HeldClaimView): readonly string[] {
   return resources.flatMap((resource) => ("lock" in resource ? [resource.lock] : []));
 }
 
-export interface Enclosing {
+export interface EnclosingHolds {
   readonly holds: readonly HeldClaimView[];
   /** When the holds were requested, on the session's clock. */
   readonly sentAtMs: number;
@@ -42,20 +42,21 @@ export interface Enclosing {
  */
 export async function claimNested(
   request: ClaimRequest & { readonly owner: string },
-  enclosing: Enclosing,
+  enclosing: EnclosingHolds,
 ): Promise<HeldClaim & { readonly owner: string }> {
   const { session, wanted } = request;
   const holds = enclosing.holds.filter(({ sessionRef }) => sessionRef === session.ref);
   const covered = coverOf(request, { ...enclosing, holds });
   if (covered !== undefined) return { ...covered, owner: request.owner };
-  if (session.isNamedHolder) return { ...(await claim(request)), owner: request.owner };
+  if (session.kind === "named") return { ...(await claim(request)), owner: request.owner };
   // If an enclosing run holds the same lock, use that hold's owner, so that the cluster rejects an upgrade
   // from shared to exclusive as a deadlock.
   const names = namesIn(wanted);
   const upgraded = holds.find((hold) => lockNamesOf(hold).some((name) => names.includes(name)));
   const owner = upgraded?.owner ?? request.owner;
+  const scope = upgraded === undefined ? "separable-run" : "run";
   try {
-    return { ...(await claim({ ...request, owner, canChangeOwner: upgraded === undefined })), owner };
+    return { ...(await claim({ ...request, owner, scope })), owner };
   } catch (error) {
     // An owner can wait for only one claim at a time.
     const isBehindSibling =
@@ -70,16 +71,17 @@ export async function claimNested(
  * Finds an enclosing hold that covers the request. The check is done client-side because an enclosing run may
  * have a different owner. For a named holder's own holds, the cluster does the check instead.
  */
-function coverOf({ session, wanted }: ClaimRequest, { holds, sentAtMs }: Enclosing): HeldClaim | undefined {
+function coverOf(request: ClaimRequest, { holds, sentAtMs }: EnclosingHolds): HeldClaim | undefined {
+  const { session, wanted } = request;
   const locks = resourcesIn(wanted).filter((resource) => "lock" in resource);
   const view = holds
-    .filter(({ claimId }) => !session.isNamedHolder || isScopedClaim(claimId))
+    .filter(({ claimId }) => session.kind !== "named" || isRunClaim(claimId))
     .find((one) => locks.some((lock) => hasResource(one, lock)));
   if (view === undefined) return undefined;
-  const hold = holdOfOwner(session, wanted, view, sentAtMs);
+  const hold = holdOfOwner(session, request, view, sentAtMs);
   if (hold instanceof Error)
     throw new CliError({ exitCode: exitCodes.notAcquired, code: "already-held", detail: hold.message });
-  return hold && { hold, view, ownership: "enclosing-hold" };
+  return hold && { hold, view };
 }
 
 /**
@@ -93,5 +95,5 @@ function isHeldBySibling(error: unknown, enclosing: readonly HeldClaimView[]): b
   const problem = parseProblem(body);
   // The last claim of a wait-for cycle is the one held by this run's owner.
   const held = code === "deadlock" ? problem.blockedBy?.at(-1)?.claimId : problem.claimId;
-  return isScopedClaim(held) && enclosing.every(({ claimId }) => claimId !== held);
+  return isRunClaim(held) && enclosing.every(({ claimId }) => claimId !== held);
 }

@@ -1,7 +1,6 @@
 /**
- * Selects a run's session: either a new one or the enclosing run's. Also determines the claim's lock-delay
- * and builds the command's environment. A nested run finds the session through that environment. See `owner`
- * in Guarantees §3.
+ * Selects a run's session: either a new one or the enclosing run's. Also determines the claim's lock-delay.
+ * See `owner` in Guarantees §3.
  */
 
 import { randomBytes } from "node:crypto";
@@ -20,6 +19,7 @@ import type { HttpClient } from "../http-client.ts";
 import { holderOf, sessionIdOf } from "../operands.ts";
 import { borrowSession, openNamed, openSession } from "../sessions.ts";
 import { isOrphanedIn } from "./borrowers.ts";
+import { readEnclosing } from "./enclosing.ts";
 import type { RunOptions } from "./plan.ts";
 import type { RunReport } from "./report.ts";
 
@@ -59,7 +59,7 @@ export async function openRunSession(request: {
 }): Promise<RunSession> {
   const { client, wanted, options, report, signal } = request;
   const { ttl: ttlMs, label, as } = options;
-  const { HOLDFAST_SESSION: sessionId, HOLDFAST_OWNER: inherited } = process.env;
+  const { sessionId, owner: inherited } = readEnclosing();
   let isNested = sessionId !== undefined && inherited !== undefined;
   if (as !== undefined) {
     const name = holderOf(as);
@@ -88,10 +88,10 @@ export async function openRunSession(request: {
  * acquires only permits under a named holder: it gets a new owner, so that its permits are not shared with
  * other runs. `name` is the named holder, if any.
  */
-function ownerIn({ id, isNamedHolder }: ClientSession, wanted: RequestedResources, name?: string): string {
-  const { HOLDFAST_SESSION, HOLDFAST_OWNER } = process.env;
-  const inherited = HOLDFAST_SESSION === id ? HOLDFAST_OWNER : undefined;
-  const isNew = isNamedHolder && isOnlyPermits(wanted) && inherited?.startsWith(ownPrefix) !== true;
+function ownerIn({ id, kind }: ClientSession, wanted: RequestedResources, name?: string): string {
+  const { sessionId, owner } = readEnclosing();
+  const inherited = sessionId === id ? owner : undefined;
+  const isNew = kind === "named" && isOnlyPermits(wanted) && inherited?.startsWith(ownPrefix) !== true;
   const known = isNew ? undefined : (inherited ?? (name && namedOwnerId(name)));
   return known ?? newOwner();
 }
@@ -114,7 +114,7 @@ async function borrow(from: {
 }): Promise<ClientSession | keyof typeof skipReasons> {
   const { client, id, isNested, signal } = from;
   // If this run has no endpoint in common with the enclosing run, it is using a different cluster.
-  const inherited = process.env["HOLDFAST_ENDPOINTS"]?.split(",") ?? [];
+  const inherited = readEnclosing().endpoints;
   const isElsewhere =
     inherited.length > 0 && !inherited.some((endpoint) => client.endpoints.includes(endpoint));
   if (await isOrphanedIn(client, id, signal)) return isElsewhere ? "elsewhere" : "run-ended";
@@ -153,50 +153,12 @@ export async function lockDelayOf(
   session: ClientSession,
   signal: AbortSignal,
 ): Promise<number> {
-  if (session.isOwn && session.lockDelayMs !== undefined) return session.lockDelayMs;
-  if (!session.isOwn) {
+  if (session.kind === "own" && session.lockDelayMs !== undefined) return session.lockDelayMs;
+  if (session.kind !== "own") {
     const path = `/v1/sessions/${session.id}`;
     const { lockDelayMs } = viewOf<SessionView>(await client.request({ method: "GET", path, signal })) ?? {};
     if (lockDelayMs !== undefined) return lockDelayMs;
   }
   const cluster = viewOf<ClusterView>(await client.request({ method: "GET", path: "/v1/cluster", signal }));
   return cluster?.settings?.["lockDelayMs"] ?? defaultLockDelayMs;
-}
-
-/**
- * Builds the command's environment. Every variable below is either set or removed, because values inherited
- * from an enclosing run would be wrong.
- */
-export function childEnvironment(
-  { held: { hold, view }, session, owner, claimIds }: Acquired,
-  client: HttpClient,
-): NodeJS.ProcessEnv {
-  const { names, sequencers } = hold;
-  // A covering claim may include other resources, so find the requested one.
-  const [name = ""] = names;
-  const lock = view.resources.flatMap((one) => ("lock" in one && one.lock === name ? [one] : []))[0];
-  const { HOLDFAST_NODE_OPTIONS, ...inherited } = process.env;
-  const isOfRun =
-    (session.isOwn && !session.isNamedHolder) || inherited["HOLDFAST_RUN_SESSION"] === session.id;
-  return {
-    ...inherited,
-    // The standalone archive hides NODE_OPTIONS from its bundled Node.js (release.mjs). Restore the variable
-    // for the command.
-    ...(HOLDFAST_NODE_OPTIONS !== undefined && { NODE_OPTIONS: HOLDFAST_NODE_OPTIONS }),
-    HOLDFAST_LOCK: name,
-    HOLDFAST_MODE: lock?.mode ?? "semaphore",
-    HOLDFAST_FENCE: String(hold.fence),
-    HOLDFAST_SEQUENCER: sequencers[name],
-    HOLDFAST_SEQUENCERS: names.length === 1 ? undefined : names.map((each) => sequencers[each]).join(" "),
-    HOLDFAST_SLOT: hold.slots[0]?.toString(),
-    HOLDFAST_SLOTS: hold.slots.length === 0 ? undefined : hold.slots.join(","),
-    // A semaphore has no note, so the enclosing lock's is passed on.
-    HOLDFAST_NOTE: (lock === undefined ? inherited["HOLDFAST_NOTE"] : lock.note) ?? "",
-    HOLDFAST_CLAIM: hold.claimId,
-    HOLDFAST_CLAIMS: claimIds.join(" "),
-    HOLDFAST_SESSION: session.id,
-    HOLDFAST_RUN_SESSION: isOfRun ? session.id : undefined,
-    HOLDFAST_ENDPOINTS: client.endpoints.join(","),
-    HOLDFAST_OWNER: owner,
-  };
 }

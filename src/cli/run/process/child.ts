@@ -12,6 +12,7 @@ import { accessSync, constants, statSync } from "node:fs";
 import { join } from "node:path";
 import { isatty } from "node:tty";
 import { CliError } from "../../exit-codes.ts";
+import { withProcessMarker } from "../enclosing.ts";
 import { spawnExitCode } from "../plan.ts";
 import { ProcessTree } from "./process-tree.ts";
 import { kill, processTable } from "./processes.ts";
@@ -90,11 +91,7 @@ export function checkCommand(file: string): void {
  */
 export async function startChild(launch: Launch): Promise<Child> {
   const marker = randomBytes(12).toString("hex");
-  const environment = {
-    ...launch.environment,
-    // Keep the markers of enclosing runs, to which these processes belong too.
-    HOLDFAST_RUNS: `${launch.environment["HOLDFAST_RUNS"] ?? ""} ${marker}`.trim(),
-  };
+  const environment = withProcessMarker(launch.environment, marker);
   const tree = ProcessTree.create(marker, launch.hasOwnSession);
   const watchdog = new Watchdog(ordersOf(tree, launch.termination), launch.isNested);
   try {

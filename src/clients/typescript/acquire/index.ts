@@ -2,4 +2,5 @@
 export { type AcquireResult, holdOfOwner } from "./acquire.ts";
 export type { AcquireRequest } from "./acquire-request.ts";
 export { type Hold, hasResource, type Lock } from "./hold.ts";
+export type { ClaimScope, EnclosingClaims, HoldPolicy } from "./hold-policy.ts";
 export { acquireByLongPoll, endClaim, getClaim } from "./long-poll.ts";

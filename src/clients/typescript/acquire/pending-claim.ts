@@ -16,9 +16,9 @@ import {
   untilCancelled,
   type WaitOrigin,
 } from "./acquire-request.ts";
-import { isRunScope } from "./claim-scope.ts";
 import type { Denied } from "./denials.ts";
 import { Hold } from "./hold.ts";
+import { isRunScope } from "./hold-policy.ts";
 
 export interface DeniedClaim {
   readonly kind: "denied";
@@ -109,7 +109,7 @@ export class PendingClaim {
       ...omitUndefined({ maxHoldMs, minHoldMs, lockDelayMs, latest, latestNumber, beside, metadata, owner }),
       // Have the cluster cancel a named holder's claim on disconnect. Other clients keep renewing the
       // session, so the claim would otherwise stay queued after this process is killed.
-      ...(this.#session.isNamedHolder && { onDisconnect: "cancel" }),
+      ...(this.#session.kind === "named" && { onDisconnect: "cancel" }),
       ...(this.#request.isStandby === true && { standby: true }),
       ...this.#session.takeAcks(),
       ...(since !== undefined && { latestSince: since }),
@@ -195,7 +195,7 @@ export class PendingClaim {
 
   #hold(claim: HeldClaimView): ClaimResult {
     const session = this.#session;
-    const { wanted, onEvent, scope } = this.#request;
+    const { wanted, onEvent, scope, enclosing } = this.#request;
     const name = wantedName(wanted);
     const { clock } = this.#context;
     const grantedAtMs = onEvent === undefined ? 0 : clock.now();
@@ -212,6 +212,8 @@ export class PendingClaim {
       sentAtMs: this.#sentAtMs,
       ended,
       scope,
+      enclosing,
+      isReused: false,
     });
     const loss = hold.checkLoss();
     if (loss === undefined) {
@@ -229,7 +231,8 @@ export class PendingClaim {
   async #giveUp(): Promise<void> {
     // Do not release a named holder's claim, because another client with the same name may already be working
     // under it. If no client received the grant, the cluster cancels it.
-    if (this.#session.isNamedHolder && this.#request.scope === "owner") return;
+    const { scope } = this.#request;
+    if (this.#session.kind === "named" && (scope === "named-holder" || scope === "session")) return;
     const released = this.#session.releaseInTheEnd(this.#claimId);
     this.#request.trackCleanup(released);
     return released;

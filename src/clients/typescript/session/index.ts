@@ -1,3 +1,3 @@
 /** The entry point for the CLI and the bridges: sessions and their leases. */
 export type { ClaimStatus, LeaseEnd, LeaseOver, Revoke } from "./lease.ts";
-export { type BaseSessionOptions, ClientSession, isScopedClaim } from "./session.ts";
+export { type BaseSessionOptions, ClientSession, isRunClaim } from "./session.ts";

@@ -40,7 +40,9 @@ export function checkRequest(
   if (!hasOneHost(message)) return rejected(needsOneHost);
   const problem =
     (isProbe ? undefined : checkSender(context, message, target, identified)) ??
-    (isProbe || hasSlot(message, requestClass, fairnessKeyOf(caller)) ? undefined : tooManyClients(options)) ??
+    (isProbe || hasSlot(message, requestClass, fairnessKeyOf(caller))
+      ? undefined
+      : tooManyClients(options)) ??
     validateTarget(target.target, limits.urlCharacters);
   if (problem !== undefined) return rejected(problem);
   if (match.kind !== "route") return rejected(unmatched(match, message.method ?? "GET"));

@@ -11,11 +11,11 @@ import { RequestQueue } from "../handlers/load-shedding/request-queue.ts";
 import { runGuarded } from "../handlers/render/problems.ts";
 import { defaultLimits, type ListenerLimits } from "../listener/limits.ts";
 import { createListener, type Listener } from "../listener/listener.ts";
-import { createApp } from "./app.ts";
-import { heldBytes } from "./client-error.ts";
 import { ForwardedClients } from "../proxy/forwarded-clients.ts";
 import { type ForwardedFrames, type ForwardedResponses, Forwarding } from "../proxy/forwarding.ts";
 import { LeaderProxy } from "../proxy/leader-proxy.ts";
+import { createApp } from "./app.ts";
+import { heldBytes } from "./client-error.ts";
 import { type Sockets, serveSockets } from "./websockets.ts";
 
 /**

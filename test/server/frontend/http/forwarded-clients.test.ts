@@ -3,7 +3,10 @@ import { afterEach, beforeEach, describe, expect, it, vi } from "vitest";
 import { createContext } from "../../../../src/server/frontend/handlers/context.ts";
 import type { OtherMembers } from "../../../../src/server/frontend/handlers/contract.ts";
 import { ForwardedClients } from "../../../../src/server/frontend/proxy/forwarded-clients.ts";
-import type { ForwardedFrames, ForwardedResponses } from "../../../../src/server/frontend/proxy/forwarding.ts";
+import type {
+  ForwardedFrames,
+  ForwardedResponses,
+} from "../../../../src/server/frontend/proxy/forwarding.ts";
 import type { HoldfastNode } from "../../../../src/server/node/contract.ts";
 import { optionsFor, stubNode } from "./harness.ts";
 
