@@ -8,6 +8,7 @@ export const documentedFeatures = {
   several: "Atomic multi-lock acquisition",
   notes: "Notes",
   once: "Run a job once",
+  outcomes: "Outcomes, monitored jobs and standbys",
   named: "Named holders",
   "max-hold": "Maximum hold time",
   elections: "Leader election, with observers",
@@ -28,9 +29,8 @@ export const documentedFeatures = {
  * - `break`: it implements `break` and `repair`.
  * - `inspect`: it implements `holders` and `revocation`, and reports `wait-failed`.
  * - `supplier`: it implements `tokenFile`.
- * - `shutdown`: it implements `shutdown`, `handlesSigterm`, and the options of `work` that `outcomes` does not cover.
+ * - `shutdown`: it implements `shutdown`, `handlesSigterm`, and the options `closes`, `shutsDown` and `inner` of `work`.
  * - `refresh`: its supplier writes `token` and can stall, and the client refreshes JWTs before they expire.
- * - `outcomes`: `work` takes `maxHoldMs` and `overdueAfterMs`, and the client reports outcomes and standbys.
  */
 export type Feature =
   | keyof typeof documentedFeatures
@@ -41,5 +41,4 @@ export type Feature =
   | "inspect"
   | "supplier"
   | "shutdown"
-  | "refresh"
-  | "outcomes";
+  | "refresh";

@@ -6,11 +6,22 @@ import { fileURLToPath } from "node:url";
 import { emit, serve } from "./serve.mjs";
 
 const program = fileURLToPath(new URL("../../../bin/holdfast.js", import.meta.url));
-const features = ["shared", "permits", "slots", "several", "once", "named", "max-hold", "failover", "tls"];
+const features = [
+  "shared",
+  "permits",
+  "slots",
+  "several",
+  "once",
+  "named",
+  "max-hold",
+  "failover",
+  "tls",
+  "outcomes",
+];
 const runs = new Map();
 let common;
 
-function flagsOf([first, ...others], { waitMs, maxHoldMs }) {
+function flagsOf([first, ...others], { waitMs, maxHoldMs, overdueAfterMs }) {
   return [
     first.lock ?? first.semaphore,
     ...(first.mode === "shared" ? ["--shared"] : []),
@@ -20,12 +31,13 @@ function flagsOf([first, ...others], { waitMs, maxHoldMs }) {
     ...others.flatMap(({ lock }) => ["--also", lock]),
     ...(waitMs === undefined ? [] : waitMs === 0 ? ["--nonblock"] : ["--wait", `${waitMs}ms`]),
     ...(maxHoldMs === undefined ? [] : ["--max-hold", `${maxHoldMs}ms`]),
+    ...(overdueAfterMs === undefined ? [] : ["--overdue-after", `${overdueAfterMs}ms`]),
   ];
 }
 
 /** `started` resolves with the command's first line, or with undefined if the command was skipped. */
-function run(flags, script) {
-  const child = spawn(process.execPath, [program, "run", ...flags, ...common, "--", "sh", "-c", script]);
+function run(flags, script, command = "run") {
+  const child = spawn(process.execPath, [program, command, ...flags, ...common, "--", "sh", "-c", script]);
   let stderr = "";
   child.stderr.on("data", (text) => (stderr += text));
   const exited = once(child, "close").then(([code]) => {
@@ -68,6 +80,20 @@ const operations = {
   release({ hold }) {
     runs.get(hold).child.stdin.end();
     return runs.get(hold).exited;
+  },
+  // A signal always ends the command, as with `failsOnSignal`.
+  async work({ id, name, via, key = "k", fails, ...limits }) {
+    const { child, exited, started } = run(
+      [...flagsOf([{ lock: name }], limits), ...(via === "once" ? ["--once", key] : [])],
+      `echo working; read _; exit ${fails ? 1 : 0}`,
+      via === "elect" ? "elect" : "run",
+    );
+    runs.set(id, { child, exited });
+    if ((await started) !== undefined) emit({ event: "working", id });
+    await exited;
+  },
+  resume({ hold }) {
+    runs.get(hold).child.stdin.end();
   },
   async once({ name, key }) {
     const { started, exited } = run([name, "--once", key], "echo ran");

@@ -87,7 +87,8 @@ export const lostResponses: readonly Scenario[] = [
   },
   {
     title: "acknowledges releases and rejections, also beside a long hold, so that the cluster forgets them",
-    needs: ["outcomes"],
+    // Only a library sends several claims in one session.
+    needs: ["outcomes", "callbacks"],
     prepare: untilJobsAreSupported,
     async run(scene) {
       const { operator } = scene;

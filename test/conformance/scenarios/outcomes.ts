@@ -45,31 +45,45 @@ export const outcomes: readonly Scenario[] = [
     async run(scene) {
       const { client } = await scene.client();
 
-      await client.release(await client.lock(scene.name("lock")));
       for (const fails of [false, true]) await runWork(scene, client, "lock", { via: "lock", fails });
       for (const fails of [true, false])
         await runWork(scene, client, "once", { via: "once", fails, ...monitored });
       await client.call("work", { name: scene.name("once"), via: "once", ...monitored });
-      for (const fails of [false, true]) await runWork(scene, client, "elect", { via: "elect", fails });
+      await runWork(scene, client, "elect", { via: "elect", fails: true });
       const hung = { via: "lock", maxHoldMs: 3_000, failsOnSignal: true, ...monitored };
       await client.send("work", { name: scene.name("hung"), ...hung }).reply;
       await scene.operator.compete(scene.name("taken"));
       client.send("work", { name: scene.name("taken"), via: "elect" });
       await scene.untilQueued(scene.name("taken"));
       expect((await scene.operator.lock(scene.name("taken"))).queue).toMatchObject([{ standby: true }]);
-      const closed = client.send("work", { name: scene.name("closed"), via: "lock", failsOnSignal: true });
-      await scene.untilEvent(client, closed, "working");
-      await client.call("close");
 
-      await expectOutcomes(scene, "lock", ["", "succeeded", "failed"]);
+      await expectOutcomes(scene, "lock", ["succeeded", "failed"]);
       await expectOutcomes(scene, "once", ["failed k", "succeeded k", "skipped k"]);
-      await expectOutcomes(scene, "elect", ["", "failed"]);
+      await expectOutcomes(scene, "elect", ["failed"]);
       await expectOutcomes(scene, "hung", ["terminated max-hold"]);
-      await expectOutcomes(scene, "closed", ["terminated shutdown"]);
       expect(await jobsOf(scene)).toMatchObject([
         { name: scene.name("hung"), state: "failing", lastOutcome: "terminated", failures: 1 },
         { name: scene.name("once"), state: "ok", lastOutcome: "succeeded", failures: 0 },
       ]);
+    },
+  },
+  {
+    // These cases are a library's. Every hold of `holdfast run` has a command, whose exit is its outcome.
+    title: "reports no outcome for a plain hold or a resignation, and a close as a shutdown",
+    needs: ["outcomes", "callbacks"],
+    prepare: untilJobsAreSupported,
+    async run(scene) {
+      const { client } = await scene.client();
+
+      await client.release(await client.lock(scene.name("lock")));
+      await runWork(scene, client, "elect", { via: "elect" });
+      const closed = client.send("work", { name: scene.name("closed"), via: "lock", failsOnSignal: true });
+      await scene.untilEvent(client, closed, "working");
+      await client.call("close");
+
+      await expectOutcomes(scene, "lock", [""]);
+      await expectOutcomes(scene, "elect", [""]);
+      await expectOutcomes(scene, "closed", ["terminated shutdown"]);
     },
   },
   {
