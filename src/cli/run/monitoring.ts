@@ -7,6 +7,7 @@ import {
   releaseWithReport,
   reportStep,
   startJob,
+  startJobTimeoutMs,
 } from "../../clients/typescript/protocol/index.ts";
 import type { ClientSession } from "../../clients/typescript/session/index.ts";
 import { viewOf } from "../../clients/typescript/values/index.ts";
@@ -22,8 +23,6 @@ interface MonitoringParts {
   readonly report: RunReport;
 }
 
-const startMsMax = 5_000;
-
 /** Starts an attempt of a monitored job, or warns. Rejects only if `signal` is aborted. */
 export async function startAttempt(
   { plan, client, report }: MonitoringParts,
@@ -32,7 +31,7 @@ export async function startAttempt(
   signal: AbortSignal,
 ): Promise<void> {
   if (plan.overdueAfterMs === undefined || !policy.canStartAttempt) return;
-  const limits = { timeoutMs: startMsMax, signal };
+  const limits = { timeoutMs: startJobTimeoutMs(), signal };
   const why = await startJob(
     client.request,
     { sessionId: session.id, claimId },

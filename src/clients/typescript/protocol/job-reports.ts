@@ -1,5 +1,6 @@
 /** Reports that a job's attempt has started, and how it ended. Older nodes get what they understand. */
 import type { JobOutcome, TerminationCause } from "../../../base/job-outcomes.ts";
+import { defaultTimeoutMs } from "../routing/requests.ts";
 import type { SendRequest } from "../routing/try.ts";
 import type { ApiResponse } from "../values/responses.ts";
 import { sendWithFallback } from "./older-nodes.ts";
@@ -20,6 +21,11 @@ export interface ReportedHold {
 interface Limits {
   readonly timeoutMs: number;
   readonly signal?: AbortSignal;
+}
+
+/** Limits how long monitoring can delay a job. */
+export function startJobTimeoutMs(clientTimeoutMs = defaultTimeoutMs): number {
+  return Math.max(clientTimeoutMs, 3_000);
 }
 
 export function startJob(

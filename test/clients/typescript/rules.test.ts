@@ -1,0 +1,207 @@
+/** Runs the cases that all client libraries share. test/conformance/rules/README.md defines their fields. */
+import { readdirSync, readFileSync } from "node:fs";
+import { basename, join } from "node:path";
+import { describe, expect, it } from "vitest";
+import { holdPolicyOf } from "../../../src/clients/typescript/acquire/hold-policy.ts";
+import { deliveryOf, hasTermFailed, outcomeOf } from "../../../src/clients/typescript/acquire/outcome.ts";
+import { createClaims } from "../../../src/clients/typescript/protocol/claims.ts";
+import type { JobReport } from "../../../src/clients/typescript/protocol/job-reports.ts";
+import { Addresses } from "../../../src/clients/typescript/routing/addresses.ts";
+import { type Backoff, backoffMs, hedgeMs } from "../../../src/clients/typescript/routing/backoff.ts";
+import { findOtherCluster } from "../../../src/clients/typescript/routing/cluster-id-check.ts";
+import { RequestFailures } from "../../../src/clients/typescript/routing/request-failures.ts";
+import { redirectsMax } from "../../../src/clients/typescript/routing/request-route.ts";
+import { defaultTimeoutMs } from "../../../src/clients/typescript/routing/requests.ts";
+import { Survey } from "../../../src/clients/typescript/routing/survey.ts";
+import type { ApiRequest } from "../../../src/clients/typescript/routing/try.ts";
+import {
+  beginLease,
+  claimStatusOf,
+  isOver,
+  type Lease,
+  type LeaseGrant,
+  stepLease,
+} from "../../../src/clients/typescript/session/lease.ts";
+import {
+  classify,
+  isNoRoute,
+  needsToken,
+  otherClusterCode,
+  type TryResult,
+} from "../../../src/clients/typescript/transport/classify.ts";
+import {
+  advanceElapsed,
+  beginElapsed,
+  type ClockSample,
+} from "../../../src/clients/typescript/transport/elapsed.ts";
+import { machineHost } from "../../../src/clients/typescript/transport/host.ts";
+import { NotRecordedError } from "../../../src/clients/typescript/values/errors.ts";
+import { root } from "../../support/root.ts";
+
+interface Case {
+  readonly name: string;
+  /** Each rule declares the type. */
+  readonly given: never;
+  readonly expect: object;
+}
+
+interface GivenResponse {
+  readonly status: number;
+  readonly headers: Readonly<Record<string, string>>;
+  readonly body?: object;
+  readonly text?: string;
+  readonly clusterId?: string;
+  readonly hasPrefix?: boolean;
+}
+
+interface GivenGrant extends Pick<LeaseGrant, "leaseMs" | "renewAfterMs" | "revokes"> {
+  readonly sentAtMs: number;
+  readonly receivedAtMs: number;
+}
+
+interface GivenWork {
+  readonly work: string;
+  readonly loss?: string;
+  readonly isAskedToStop?: boolean;
+}
+
+const [origin, claimId] = ["http://n1", "c"];
+
+const rules: Readonly<Record<string, (given: never) => object>> = {
+  "responses/classify"(given: GivenResponse) {
+    const result = classified(given);
+    const base = given.hasPrefix === true ? `${origin}/prefix` : origin;
+    return { verdict: isNoRoute(base, result) ? "no-route" : nameOf(result), needsToken: needsToken(result) };
+  },
+
+  "retries/backoff": (given: Backoff) => ({ pauseMs: backoffMs(given) }),
+  "retries/permanent"(given: GivenResponse) {
+    const [result, failures] = [classified(given), new RequestFailures()];
+    if (result.kind !== "failure") return result;
+    failures.add(origin, result.failure, { isCutShort: false, isFallingBack: false, hasResponded: false });
+    return { isPermanent: failures.haveAllFailedPermanently([origin]) };
+  },
+  "retries/hedge": (given: { leftMs: number }) => ({ pauseMs: hedgeMs(given.leftMs) }),
+  "retries/limits": () => ({ timeoutMs: defaultTimeoutMs, redirectsMax }),
+
+  "leases/lease"({ grants, nowMs }: { grants: [GivenGrant, ...GivenGrant[]]; nowMs: number }) {
+    const lease = stepLease(leaseAfter(...grants), { kind: "checked", nowMs });
+    return { validUntilMs: lease.validUntilMs, renewAtMs: lease.renewAtMs, isValid: !isOver(lease) };
+  },
+  "leases/revoke"(given: { revokes: { sentAtMs: number; leftMs: number }[] }) {
+    const opened = { sentAtMs: 0, receivedAtMs: 0, leaseMs: Infinity, renewAfterMs: 0 };
+    const renewals = given.revokes.map(({ sentAtMs, leftMs }) => ({
+      ...opened,
+      sentAtMs,
+      receivedAtMs: sentAtMs + 1,
+      revokes: [{ claimId, leftMs, reason: "" }],
+    }));
+    const status = claimStatusOf(leaseAfter(opened, ...renewals), claimId);
+    return { untilMs: status.kind === "held" ? status.untilMs : status.knownUntilMs };
+  },
+  "leases/clock": (given: { samples: ClockSample[] }) => ({
+    elapsedMs: given.samples.reduce(advanceElapsed, beginElapsed({ monotonicMs: 0, wallMs: 0 })).elapsedMs,
+  }),
+
+  "clusters/adoption"(given: { clusterId?: string; endpoints: { clusterId: string; times: number }[][] }) {
+    const survey = new Survey(given.clusterId);
+    for (const [index, reports] of given.endpoints.entries()) {
+      const ids = reports.flatMap(({ clusterId, times }) => Array.from({ length: times }, () => clusterId));
+      for (const id of ids) if (!survey.record(String(index), id)) break;
+    }
+    return { adopts: survey.successor ?? null };
+  },
+  async "clusters/mixed"({ clusterIds }: { clusterIds: (string | null)[] }) {
+    const endpoints = clusterIds.map((_, index) => `http://n${index}`);
+    const exchange = async (url: string) => {
+      const clusterId = clusterIds[endpoints.indexOf(new URL(url).origin)];
+      if (clusterId === null) throw new Error("connection refused");
+      return { status: 200, headers: { "holdfast-node": "n" }, text: JSON.stringify({ clusterId }) };
+    };
+    const options = { endpoints, isShuffled: false, isAnonymous: false, clusterId: undefined, replaced() {} };
+    const failure = await findOtherCluster(new Addresses({ ...machineHost, exchange }, options));
+    return { isMixed: failure?.code === "two-clusters" };
+  },
+
+  "outcomes/work"({ work, loss }: GivenWork) {
+    const error = { threw: new Error(work), "not-recorded": new NotRecordedError("a", new Error(work)) }[
+      work
+    ];
+    return outcomeOf({
+      once: work === "returned" || work === "threw" ? undefined : { isSkipped: work === "skipped" },
+      failure: error && { error },
+      loss: loss === undefined ? undefined : { reason: loss },
+    });
+  },
+  "outcomes/term": ({ work, loss, isAskedToStop = false }: GivenWork) => ({
+    reportsFailure: hasTermFailed({ hasThrown: work === "threw", isHeld: loss === undefined, isAskedToStop }),
+  }),
+
+  "reports/delivery"(given: JobReport & { isNamedHolder?: boolean; isMonitored?: boolean }) {
+    const { isNamedHolder = false, isMonitored = false } = given;
+    const policy = holdPolicyOf({
+      claimId,
+      session: isNamedHolder ? "named" : "own",
+      scope: isNamedHolder ? "named-holder" : "caller",
+      isReused: false,
+    });
+    return { via: deliveryOf(given, policy, { loss: undefined, isMonitored }) };
+  },
+  async "reports/timeouts"({ timeoutMs }: { timeoutMs: number }) {
+    const sent: ApiRequest[] = [];
+    const request = async (each: ApiRequest) => {
+      sent.push(each);
+      return { status: 200, body: {}, text: "{}" };
+    };
+    const claims = createClaims({ requests: { request, clusterId: "ours" }, host: machineHost, timeoutMs });
+    await claims.startJob({ sessionId: "s", claimId }, 1_000);
+    await claims.report({ sessionId: "s", claimId }, { outcome: "failed" });
+    return { startJobMs: sent[0]?.timeoutMs, reportMs: sent[1]?.timeoutMs };
+  },
+};
+
+function classified({
+  status,
+  headers,
+  body,
+  text = JSON.stringify(body),
+  clusterId,
+}: GivenResponse): TryResult {
+  return classify(origin, { status, headers, text }, clusterId);
+}
+
+function nameOf(result: TryResult): string {
+  if (result.kind !== "failure") return result.kind === "response" ? "final" : "redirect";
+  if (result.failure.code === otherClusterCode) return "other-cluster";
+  return result.node === undefined ? "not-node" : "retryable";
+}
+
+function leaseAfter(opened: GivenGrant, ...renewals: readonly GivenGrant[]): Lease {
+  const grantOf = (given: GivenGrant): LeaseGrant => ({ ...given, ttlMs: Infinity, revision: 0, ended: [] });
+  let lease = beginLease({ grant: grantOf(opened), sentAtMs: opened.sentAtMs, nowMs: opened.receivedAtMs });
+  for (const renewal of renewals) {
+    lease = stepLease(lease, { kind: "sent", nowMs: renewal.sentAtMs });
+    lease = stepLease(lease, { kind: "responded", nowMs: renewal.receivedAtMs, grant: grantOf(renewal) });
+  }
+  return lease;
+}
+
+const folder = join(root, "test/conformance/rules");
+const casesByRule = readdirSync(folder)
+  .filter((file) => file.endsWith(".json"))
+  .flatMap((file) => {
+    const parsed = JSON.parse(readFileSync(join(folder, file), "utf8")) as Record<string, readonly Case[]>;
+    return Object.entries(parsed).map(
+      ([rule, cases]) => [`${basename(file, ".json")}/${rule}`, cases] as const,
+    );
+  });
+
+it("the TypeScript client runs every rule", () => {
+  expect(Object.keys(rules).sort()).toEqual(casesByRule.map(([rule]) => rule).sort());
+});
+
+describe.each(casesByRule)("%s:", (rule, cases) => {
+  it.each(cases.map((each) => [each.name, each] as const))("%s", async (_, each) => {
+    expect(await rules[rule]?.(each.given)).toEqual(each.expect);
+  });
+});
