@@ -9,6 +9,7 @@ import type { SendRequest } from "../routing/try.ts";
 import { type ApiResponse, problemOf, viewOf } from "../values/responses.ts";
 import { isUnsupported, type NoteRequest, writeNote } from "./notes.ts";
 
+/** What a job's success leaves in the lock's note. */
 export interface OnceMarker {
   /** The note that records the job's success. */
   readonly note: string;
@@ -19,7 +20,7 @@ export interface OnceMarker {
   readonly number: number | undefined;
 }
 
-/** The hold under which a job runs. */
+/** A hold, and the lock whose note it reads or writes. */
 export interface NoteHold extends Pick<NoteRequest, "sessionId" | "claimId" | "seen"> {
   readonly lock: string;
 }
