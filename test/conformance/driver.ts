@@ -27,6 +27,8 @@ export interface DriverCommand {
 export class Driver {
   features: readonly Feature[] = [];
   readonly events: Reply[] = [];
+  /** The responses that have an error, by request ID. */
+  readonly failures = new Map<number, Reply>();
   /** Called for each event. */
   onEvent: ((event: Reply) => void) | undefined;
   hasExited = false;
@@ -62,6 +64,7 @@ export class Driver {
       this.events.push(reply);
       return this.onEvent?.(reply);
     }
+    if (reply.error !== undefined) this.failures.set(reply.id, reply);
     this.#pending.get(reply.id)?.(reply);
     this.#pending.delete(reply.id);
   }

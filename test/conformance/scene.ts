@@ -100,6 +100,19 @@ export class Scene {
     return { client, proxy };
   }
 
+  /**
+   * Waits until a client with a short `timeoutMs` has a session. A process's first request also loads code and
+   * connects, which can take longer than that timeout.
+   */
+  warmUp(client: Driver): Promise<void> {
+    return this.until("a session", async () => {
+      // The lock is outside the scenario's prefix.
+      const hold = await client.request(`warm-up/${randomUUID()}`).reply;
+      if (hold.error === undefined) await client.release(hold);
+      return hold.error === undefined;
+    });
+  }
+
   /** Polls until `condition` holds. `what` is reported if the scenario hangs. */
   async until(what: string, condition: () => boolean | Promise<boolean>): Promise<void> {
     const before = this.#awaited;
@@ -115,8 +128,16 @@ export class Scene {
     return this.until(`${count} waiters`, async () => (await this.operator.lock(name)).queueLength >= count);
   }
 
+  /** Fails at once if the call has failed without the event. */
   untilEvent(client: Driver, call: { readonly id: number }, name: string): Promise<void> {
-    return this.until(`the event "${name}"`, () => client.eventsOf(call).some(({ event }) => event === name));
+    return this.until(`the event "${name}"`, () => {
+      if (client.eventsOf(call).some(({ event }) => event === name)) return true;
+      const failure = client.failures.get(call.id);
+      if (failure === undefined) return false;
+      throw new Error(
+        `the client failed before the event "${name}": ${failure.error}: ${failure["message"]}`,
+      );
+    });
   }
 
   defer(cleanup: () => unknown): void {

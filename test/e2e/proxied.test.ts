@@ -16,7 +16,10 @@ let follower: ClusterNode;
 let admin: string;
 
 beforeAll(async () => {
-  secured = await SecuredCluster.create();
+  // The tests assume that the leader stays. With the default timing, a stall of 300 ms replaces it.
+  secured = await SecuredCluster.create(3, (yaml) =>
+    yaml.replace("electionTimeoutMs: 750", "electionTimeoutMs: 2500"),
+  );
   await secured.start();
   leader = await secured.leader();
   follower = secured.cluster.nodes.find((node) => node !== leader) as ClusterNode;

@@ -8,8 +8,8 @@ import { type CliResult, endAll, type RunningProcess, type RunOptions, run, star
 import { Cluster, type ClusterOptions } from "../support/cluster.ts";
 import { until } from "../support/wait.ts";
 
-/** The minimum TTL of this cluster: eight election timeouts. */
-export const shortTtl = "2s";
+/** A holder survives a stall of about half its TTL, and a busy machine can stall for two seconds. */
+export const shortTtl = "5s";
 
 export function startShortCluster({
   defaultTtlMs = 15_000,

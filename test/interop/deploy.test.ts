@@ -59,7 +59,13 @@ describe.skipIf(!canRun)("a cluster deployed by following the manual", { timeout
 
   const fence = async (): Promise<number> =>
     Number(await admin.run("holdfast run billing/a --token-file billing.token -- printenv HOLDFAST_FENCE"));
-  const status = async () => JSON.parse(await admin.run("holdfast cluster status -o json"));
+  /** Waits for a leader, because the command exits with 69 during an election. */
+  const status = async () =>
+    JSON.parse(
+      await admin.run(
+        'until json=$(holdfast cluster status -o json); do [ $? = 69 ] || exit 1; done; printf %s "$json"',
+      ),
+    );
   const awaitReady = (number: number): Promise<string> =>
     admin.run(`until curl -fs --cacert tls/ca.crt https://10.0.0.${number}:7400/readyz; do sleep 0.1; done`);
   const pidOn = (number: number): Promise<string> => host(number).run("cat /var/lib/systemctl/*.pid");
@@ -178,7 +184,7 @@ describe.skipIf(!canRun)("a cluster deployed by following the manual", { timeout
     }
 
     expect(await Promise.all([1, 2, 3].map(pidOn))).toEqual(before);
-    await expect(admin.run("holdfast cluster status --ca old-ca.crt --timeout 1s")).rejects.toMatchObject({
+    await expect(admin.run("holdfast cluster status --ca old-ca.crt --timeout 5s")).rejects.toMatchObject({
       stderr: expect.stringContaining("certificate"),
     });
   });

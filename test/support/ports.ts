@@ -4,11 +4,14 @@
  */
 import { randomInt } from "node:crypto";
 import { createServer } from "node:net";
+import { availableParallelism } from "node:os";
 
 /** The ranges lie below the ephemeral port range. */
 const portsFrom = 12_000;
-const portsOfWorker = 4_000;
-const worker = (Number(process.env["VITEST_POOL_ID"] ?? 0) % 5) * portsOfWorker;
+/** There are up to two workers per core, numbered from 1. Programs outside vitest use range 0. */
+const ranges = Math.max(5, 2 * availableParallelism() + 1);
+const portsOfWorker = Math.floor(20_000 / ranges);
+const worker = (Number(process.env["VITEST_POOL_ID"] ?? 0) % ranges) * portsOfWorker;
 let next = randomInt(portsOfWorker);
 
 /** Returns unused ports. No port is shared with a concurrent test or with an earlier test in this worker. */

@@ -20,8 +20,8 @@ export class SecuredCluster {
   }
 
   /** Creates the files, without starting any node. */
-  static async create(size: 1 | 3 = 3): Promise<SecuredCluster> {
-    const secured = new SecuredCluster(await Cluster.create({ size }));
+  static async create(size: 1 | 3 = 3, edit = (yaml: string) => yaml): Promise<SecuredCluster> {
+    const secured = new SecuredCluster(await Cluster.create({ size, edit }));
     secured.configure({});
     await secured.admin("cert", "--config", secured.cluster.configPath);
     return secured;

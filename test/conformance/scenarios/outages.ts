@@ -29,6 +29,7 @@ export const outages: readonly Scenario[] = [
     needs: ["callbacks"],
     async run(scene) {
       const { client, proxy } = await scene.client({ timeoutMs });
+      await scene.warmUp(client);
       const call = client.send("work", { name: scene.name("a"), via: "once" });
       await scene.untilEvent(client, call, "working");
 
@@ -47,6 +48,7 @@ export const outages: readonly Scenario[] = [
     needs: ["callbacks"],
     async run(scene) {
       const { client, proxy } = await scene.client({ ttlMs: 2 * shortTtlMs, timeoutMs });
+      await scene.warmUp(client);
       const call = client.send("work", { name: scene.name("a"), via: "once" });
       await scene.untilEvent(client, call, "working");
 
@@ -61,6 +63,7 @@ export const outages: readonly Scenario[] = [
     needs: ["callbacks"],
     async run(scene) {
       const { client, proxy } = await scene.client({ timeoutMs });
+      await scene.warmUp(client);
       const hold = await client.lock(scene.name("a"));
       const rival = await scene.operator.compete(scene.name("a"));
 
@@ -137,6 +140,7 @@ export const outages: readonly Scenario[] = [
         // The lease outlasts the scenario, so it cannot end the wait.
         const { client, proxy } = await scene.client({ timeoutMs });
         if (!hasWebSockets) proxy.gateway = { failures: 0, timeoutMs: 60_000 };
+        await scene.warmUp(client);
         const rival = await scene.operator.compete(name);
         await (await scene.operator.compete(`${name}-limited`)).granted();
         const unlimited = client.request(name);

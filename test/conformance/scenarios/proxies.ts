@@ -143,6 +143,7 @@ export const proxies: readonly Scenario[] = [
     async run(scene) {
       const { client, proxy } = await scene.client({ timeoutMs: 5_000 });
       proxy.gateway = { failures: 0, timeoutMs: 60_000 };
+      await scene.warmUp(client);
       await client.lock(scene.name("a"));
       proxy.respondItself({ status: "503 Service Unavailable" });
 

@@ -216,6 +216,7 @@ export const shutdown: readonly Scenario[] = [
       needs: ["shutdown"],
       async run(scene) {
         const { client, proxy } = await scene.client({ timeoutMs: 4_000 });
+        await scene.warmUp(client);
         const call = await startWork(scene, client, "lock");
         proxy.respondItself({ status: "502 Bad Gateway" });
         await client.call("resume", { hold: call.id });

@@ -218,6 +218,7 @@ it("a claim is rejected as a deadlock if and only if no sequence of releases cou
       }
     }),
     300,
+    60,
   );
   expect(count).toBeGreaterThan(10);
 });

@@ -148,12 +148,12 @@ it("the chaos proxy applies latency and a rate limit to one direction only", asy
   up.apply({ delayMs: 80, bytesPerSecond: 10_000 });
   const since = performance.now();
   near.socket.write("x".repeat(1_000));
-  far.socket.write("at once");
-  await until(() => near.read() === "at once");
-  expect(performance.now() - since).toBeLessThan(80);
-
   await until(() => far.read().length === 1_000);
   expect(performance.now() - since).toBeGreaterThanOrEqual(170);
+
+  up.apply({ delayMs: 3_600_000 });
+  far.socket.write("at once");
+  await until(() => near.read() === "at once");
 });
 
 it("a connection opened through a cut link is not refused, but receives nothing", async () => {
