@@ -1,34 +1,39 @@
-/** The clients and the CLI work with the last release's nodes, and its clients work with these nodes. */
+/** The clients and the CLI work with the nodes of the last two releases, and the other way around. */
 import { execFileSync } from "node:child_process";
 import { join } from "node:path";
-import { it } from "vitest";
+import { it, onTestFinished } from "vitest";
 import { pythonSkipReason } from "../../clients/python/python-program.ts";
+import { buildRelease } from "../../compat/build-release.ts";
 import { hasCommit } from "../../compat/checkout.ts";
 import { releases } from "../../compat/recording.ts";
 import type { DriverCommand } from "../../conformance/driver.ts";
 import { expectToSurvive } from "../../conformance/scenarios/cluster.ts";
 import { Scene } from "../../conformance/scene.ts";
 import { root } from "../../support/root.ts";
+import { sampleOf } from "../../support/sample.ts";
+import { temporaryDirectory } from "../../support/temporary-directory.ts";
 import { pause } from "../../support/wait.ts";
 import { goEnvironment, goSkipReason } from "../go/go.ts";
 import { javaSkipReason, javaSourcesIn, quickStart } from "../java/java.ts";
-import { build, startCluster } from "./releases.ts";
+import { startCluster } from "./releases.ts";
 
-const release = releases.at(-1) ?? "";
 const ttlMs = 12_000;
-const skipReason = hasCommit(release)
-  ? (pythonSkipReason ?? goSkipReason ?? javaSkipReason())
-  : "the release is not in the git history";
 
-it(`clients and nodes of this build and of release ${release} keep holds and waits through a failover`, async ({
-  skip,
-}) => {
-  skip(skipReason !== undefined, skipReason);
-  const old = build(release);
+for (const release of sampleOf(releases.slice(-2)))
+  it(`clients and nodes of this build and of release ${release} keep holds and waits through a failover`, async ({
+    skip,
+  }) => {
+    const skipReason = hasCommit(release)
+      ? (pythonSkipReason ?? goSkipReason ?? javaSkipReason())
+      : "the release is not in the git history";
+    skip(skipReason !== undefined, skipReason);
+    const old = buildRelease(release);
+    const temporary = temporaryDirectory();
+    onTestFinished(() => temporary.remove());
 
-  await failOver(buildDrivers(root, join(old, "new-drivers")), old);
-  await failOver(buildDrivers(old, join(old, "old-drivers")), root);
-});
+    await failOver(buildDrivers(root, join(temporary.path, "new-drivers")), old);
+    await failOver(buildDrivers(old, join(temporary.path, "old-drivers")), root);
+  });
 
 /** Builds the conformance drivers of a source tree into `output`, each with that tree's client. */
 function buildDrivers(tree: string, output: string): readonly DriverCommand[] {

@@ -1,17 +1,18 @@
 /** A job with `--overdue-after` runs at every stage of an upgrade, and is monitored once the upgrade is complete. */
 import { join } from "node:path";
 import { expect, it } from "vitest";
+import { buildRelease } from "../../compat/build-release.ts";
 import { hasCommit } from "../../compat/checkout.ts";
 import { eventually, holdfast } from "../../support/cluster.ts";
 import { program } from "../../support/root.ts";
-import { build, startCluster } from "./releases.ts";
+import { startCluster } from "./releases.ts";
 
 /** The last release without monitored jobs. */
 const release = "9fe79396";
 
 it(`a monitored job runs during an upgrade from ${release}`, async ({ skip }) => {
   skip(!hasCommit(release), "the release is not in the git history");
-  const cluster = await startCluster(join(build(release), "bin/holdfast.js"));
+  const cluster = await startCluster(join(buildRelease(release), "bin/holdfast.js"));
   let night = 0;
   const runVia = (url: string) =>
     holdfast(

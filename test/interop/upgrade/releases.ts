@@ -1,18 +1,8 @@
-/** Builds a release from git, and runs a cluster of any build until the test ends. */
+/** Runs a cluster of any build until the test ends. */
 import { execFileSync } from "node:child_process";
-import { rmSync } from "node:fs";
 import { onTestFinished } from "vitest";
 import { parse, stringify } from "yaml";
-import { checkOut } from "../../compat/checkout.ts";
 import { Cluster } from "../../support/cluster.ts";
-
-/** Builds the release and returns its folder. */
-export function build(release: string): string {
-  const folder = checkOut(release);
-  onTestFinished(() => rmSync(folder, { recursive: true }));
-  execFileSync("npm", ["run", "--silent", "build"], { cwd: folder, stdio: "inherit" });
-  return folder;
-}
 
 export async function startCluster(program: string): Promise<Cluster> {
   const cluster = await Cluster.create({

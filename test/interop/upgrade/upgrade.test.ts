@@ -10,25 +10,27 @@ import { present } from "../../../src/base/assert.ts";
 import { newestVersion } from "../../../src/core/locks/machine.ts";
 import { imageOf } from "../../../src/core/locks/snapshot/image.ts";
 import { notesVersion } from "../../../src/core/locks/versions.ts";
+import { buildRelease } from "../../compat/build-release.ts";
 import { hasCommit } from "../../compat/checkout.ts";
 import { addUsedFeatures } from "../../compat/features.ts";
 import { readRecording, releases } from "../../compat/recording.ts";
 import { type Cluster, type ClusterNode, eventually } from "../../support/cluster.ts";
 import { program as currentProgram } from "../../support/root.ts";
+import { sampleOf } from "../../support/sample.ts";
 import { testSeed as seed } from "../../support/seed.ts";
 import { Api } from "./api.ts";
 import { createLongLivedClaims, type LongLivedClaims } from "./long-lived-claims.ts";
 import { moveLeadership, readSnapshot, restartBehindLog, takeSnapshot, versionOf } from "./nodes.ts";
-import { build, startCluster } from "./releases.ts";
+import { startCluster } from "./releases.ts";
 import { expectSharedJobs } from "./shared-jobs.ts";
 import { Workload } from "./workload.ts";
 
-for (const release of releases.slice(-2))
+for (const release of sampleOf(releases.slice(-2)))
   it(`a cluster on release ${release} loses no state in a rolling upgrade (seed ${seed})`, async ({
     skip,
   }) => {
     skip(!hasCommit(release), "the release is not in the git history");
-    const oldProgram = join(build(release), "bin/holdfast.js");
+    const oldProgram = join(buildRelease(release), "bin/holdfast.js");
     const oldVersion = newestVersionOf(release);
     const cluster = await startCluster(oldProgram);
     const [n1, n2, n3] = [cluster.node("n1"), cluster.node("n2"), cluster.node("n3")];

@@ -1,12 +1,11 @@
 /** Runs the bridge of release 0.3.0, built from the git history, beside the current one. */
-import { execFileSync } from "node:child_process";
-import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { expect, it, onTestFinished } from "vitest";
 import { startBridge } from "../../bridges/zookeeper/bridges.ts";
 import { calls, flags, type Reply, ZooKeeperClient } from "../../bridges/zookeeper/client.ts";
 import { endAll } from "../../cli/process.ts";
-import { checkOut, hasCommit } from "../../compat/checkout.ts";
+import { buildRelease } from "../../compat/build-release.ts";
+import { hasCommit } from "../../compat/checkout.ts";
 import { Cluster } from "../../support/cluster.ts";
 
 const release = "0810776a";
@@ -20,14 +19,12 @@ async function dump(client: ZooKeeperClient, path = ""): Promise<readonly Reply[
 }
 
 it.runIf(hasCommit(release))("nodes, sessions and locks of release 0.3.0 read back unchanged", async () => {
-  const folder = checkOut(release);
+  const folder = buildRelease(release);
   const cluster = await Cluster.start({ size: 1, inProcess: true });
   onTestFinished(async () => {
     await endAll();
     await cluster.destroy();
-    rmSync(folder, { recursive: true });
   });
-  execFileSync("npm", ["run", "--silent", "build"], { cwd: folder, stdio: "inherit" });
   const command = [join(folder, "bin/holdfast.js"), "bridge", "zookeeper"];
   const old = await startBridge(cluster.urls, { command });
   const client = await ZooKeeperClient.open(old.address, 60_000);
