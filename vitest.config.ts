@@ -2,34 +2,19 @@ import { availableParallelism } from "node:os";
 import { defineConfig } from "vitest/config";
 import { BaseSequencer, type TestSpecification } from "vitest/node";
 import { projectOf } from "./test/support/project.ts";
+import { longFiles } from "./test/support/suites.ts";
 
 /** The slowest files start first, so that the run does not end up waiting for a single one. */
 const longest = [
-  "sim/seeds",
-  "integration/rounds",
-  "storage/damage",
-  "sim/scenarios",
-  "released/data",
-  "e2e/recipes",
-  "e2e/operator-mistakes",
-  "e2e/kill",
-  "e2e/members",
-  "e2e/package",
-  "e2e/library",
-  "e2e/agent-edits",
-  "e2e/page",
-  "e2e/run-lost",
-  "mcp/agents",
-  "cli/dev",
-  "cli/doctor",
-  "e2e/run-claim",
-  "integration/holdfast",
+  "test/compat/released/data.test.ts",
+  "test/tools/sim/scenarios.test.ts",
+  ...(longFiles.slow ?? []),
 ];
 
 class LongestFirst extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
     const rank = ({ moduleId }: TestSpecification): number => {
-      const at = longest.findIndex((name) => moduleId.includes(`/${name}.`));
+      const at = longest.findIndex((name) => moduleId.endsWith(name));
       return at < 0 ? longest.length : at;
     };
     return (await super.sort(files)).toSorted((a, b) => rank(a) - rank(b));

@@ -2,6 +2,8 @@
 import { readFileSync } from "node:fs";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import type { Cluster } from "../support/cluster.ts";
+import { sampleOf } from "../support/sample.ts";
+import { testSeed } from "../support/seed.ts";
 import { type Client, clients } from "./clients.ts";
 import { Driver, type DriverCommand } from "./driver.ts";
 import { documentedFeatures, type Feature } from "./features.ts";
@@ -73,7 +75,7 @@ function testSeededBug(bug: SeededBug): void {
 
 // These bugs show for a few seconds only, so they must not compete for the CPU with starting clusters.
 describe.runIf(isFullRun)("seeded bugs:", () => {
-  for (const bug of seededBugs) if (bug.hangs !== true) testSeededBug(bug);
+  for (const bug of sampleOf(seededBugs.filter(({ hangs }) => !hangs))) testSeededBug(bug);
 });
 
 /**
@@ -88,15 +90,21 @@ function interleaved<T>(items: readonly T[]): readonly T[] {
 }
 
 describe("conformance:", () => {
-  for (const bug of seededBugs) if (isFullRun && bug.hangs === true) testSeededBug(bug);
+  if (isFullRun) for (const bug of sampleOf(seededBugs.filter(({ hangs }) => hangs))) testSeededBug(bug);
 
-  const tests = scenarios.flatMap((scenario) => prepared.map((client) => ({ scenario, ...client })));
-  for (const { scenario, name, skipReason, command, only, features } of interleaved(tests)) {
-    if (only?.includes(scenario) === false) continue;
+  // Even a sample has every scenario, and gives each client a share of them.
+  const tests = scenarios.flatMap((scenario, i) => {
+    const able = prepared.filter(
+      ({ only, features }) =>
+        only?.includes(scenario) !== false &&
+        (scenario.needs ?? []).every((feature) => features?.includes(feature) !== false),
+    );
+    return sampleOf(able, testSeed + i).map((client) => ({ scenario, ...client }));
+  });
+  for (const { scenario, name, skipReason, command } of interleaved(tests)) {
     const title = `${name} ${scenario.title}`;
     if (command === undefined) it.concurrent.skip(`${title} (${skipReason})`);
     else if (scenario.skipReason !== undefined) it.concurrent.skip(`${title} (${scenario.skipReason})`);
-    else if ((scenario.needs ?? []).every((feature) => features?.includes(feature)))
-      it.concurrent(title, () => runScenario(scenario, command, shared));
+    else it.concurrent(title, () => runScenario(scenario, command, shared));
   }
 });

@@ -3,9 +3,12 @@ import { execFileSync } from "node:child_process";
 import { dirname, join, relative, resolve } from "node:path";
 import type { Plugin, TestUserConfig, ViteUserConfig } from "vitest/config";
 import { root } from "./root.ts";
-import { suites } from "./suites.ts";
+import { sampleOf } from "./sample.ts";
+import { longFiles, suites } from "./suites.ts";
 
-execFileSync(process.execPath, ["build.mjs"], { cwd: root, stdio: "inherit" });
+// `.ci/run` builds once for all stages.
+if (!process.env["TEST_BUILT"])
+  execFileSync(process.execPath, ["build.mjs"], { cwd: root, stdio: "inherit" });
 
 /**
  * Redirects imports from `src/` to the freshly built modules in `dist/`, the same code that the CLI runs.
@@ -30,12 +33,14 @@ const alias = {
 };
 
 export function projectOf(name: keyof typeof suites, overrides: TestUserConfig = {}): ViteUserConfig {
+  const long = longFiles[name] ?? [];
   return {
     plugins: [built],
     resolve: { alias },
     test: {
       name,
-      ...suites[name],
+      include: suites[name].include,
+      exclude: [...suites[name].exclude, ...long.filter((file) => !sampleOf(long).includes(file))],
       pool: "forks",
       // Workers keep their module cache between files, so a test must clean up any module state that it changes.
       isolate: false,

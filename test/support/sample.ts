@@ -1,6 +1,6 @@
 /**
  * Selects the long tests of one run. With `TEST_SAMPLE=3`, a run has a third of them, and any three consecutive
- * values of `TEST_SEED` cover all. By default nothing is left out.
+ * values of `TEST_SEED` cover a list. By default nothing is left out.
  */
 import { testSeed } from "./seed.ts";
 

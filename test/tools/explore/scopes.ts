@@ -11,7 +11,7 @@ const change = "led changes=1 wishes=n1+n2,n2+n3,n2";
 /** Two members and one joining node. */
 const join = "members=2 joiners=1 led changes=1 heartbeats=1 wishes=n1+n2+n3,n1+n3,n2+n3";
 
-/** The default scopes, explored on every change in about a minute. */
+/** The default scopes, which take a few minutes together. */
 export const defaultScopes: readonly string[] = [
   "timeouts=2 proposals=1",
   "timeouts=1 proposals=1 heartbeats=1 crashes=1",

@@ -87,7 +87,8 @@ export async function install(release: string | undefined, directory: string): P
 }
 
 async function releaseFilesOf(release: string | undefined): Promise<string> {
-  if (release === undefined) return build(root);
+  // `.ci/run` builds the release files once.
+  if (release === undefined) return process.env["TEST_RELEASE"] || build(root);
   if (existsSync(release)) return resolve(release);
   const commit = await run(root, "git", "rev-parse", "--verify", `${release}^{commit}`);
   const cache = join(root, "test/.artifacts/releases", commit);
