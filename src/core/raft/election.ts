@@ -10,6 +10,7 @@ import { isUpToDate, lastIndex, lastTerm } from "./log.ts";
 import { mayCampaign } from "./membership.ts";
 import { hasFitterRival } from "./rank.ts";
 import { adoptTerm, isOwnWriteOlderThan, type RaftState, resetElectionTimer, send, trace } from "./state.ts";
+import { shouldWithdraw } from "./tie-break.ts";
 import type {
   LeaderLostHint,
   MemberId,
@@ -41,6 +42,7 @@ export function becomeFollower(
     });
     state.termLeader = leader;
     state.lostLeader = undefined;
+    state.hasWithdrawn = false;
     state.heardLeaderTick = state.ticks;
   }
   state.role = "follower";
@@ -211,6 +213,10 @@ function respondToPreVote(state: RaftState, from: MemberId, request: PreVoteRequ
   const granted = reason === undefined;
   if (granted && request.hint !== undefined && state.lostLeader !== undefined)
     state.lostLeader.skipSlot = true;
+  if (granted && shouldWithdraw(state, from, request)) {
+    becomeFollower(state, state.currentTerm, undefined, "withdrew for another pre-candidate");
+    state.hasWithdrawn = true;
+  }
   traceVote(state, "pre-vote", request.nextTerm, from, granted, reason);
   send(state, from, {
     kind: "pre-vote-response",

@@ -96,6 +96,8 @@ interface VolatileState {
   /** Vote responses in the current campaign, keyed by member ID so that duplicates count once (E3). */
   votes: Map<MemberId, boolean>;
   campaignHint: LeaderLostHint | undefined;
+  /** True if this member has withdrawn for a rival, and has seen no new term or leader since (`tie-break.ts`). */
+  hasWithdrawn: boolean;
   deferred: DeferredRequest[];
 
   /** The members' fitness to lead (`rank.ts`). A member that is not listed is fit. */
@@ -351,6 +353,7 @@ export function createState(start: RaftStart): RaftState {
     electionTimeout: 0,
     votes: new Map(),
     campaignHint: undefined,
+    hasWithdrawn: false,
     deferred: [],
     ranks: new Map(),
     stepAsideAttempts: 0,
@@ -453,6 +456,7 @@ export function adoptTerm(state: RaftState, term: Term): void {
   state.termLeader = undefined;
   state.lostLeader = undefined;
   state.awaitingWrite = [];
+  state.hasWithdrawn = false;
 }
 
 /** Restarts the election timer with a random timeout in [electionTicks, 2 × electionTicks). */

@@ -114,15 +114,16 @@ export function serializeMember(member: Member): string {
  * Normalizes state that cannot affect behavior: timestamps, job IDs, and counters that are never read within
  * this budget.
  */
-export function normalizeMember(member: Member, { budget }: Scope): void {
+export function normalizeMember(member: Member, { budget, isSymmetric }: Scope): void {
   const { core: state } = member;
   const normalizeTick = (tick: number): number => (tick < 0 ? -1 : now);
   state.ticks = now;
   state.heardLeaderTick = 0;
   // These fields affect only the time of a suspicion, which the explorer allows at any point.
   Object.assign(state.silence, { expectedGapTicks: 1, longGapTicks: 0, longGapAtTick: 0 });
-  // Ranks only delay a campaign, or choose the time and target of a transfer.
-  state.ranks = new Map();
+  // Ranks only delay a campaign, break a tie, or choose the time and target of a transfer. In a symmetric scope
+  // no ID may break a tie, so each member takes itself for the fittest. That only adds campaigns.
+  state.ranks = new Map(isSymmetric ? [[member.id, -1]] : []);
   state.stepAsideAttempts = 0;
   state.electionElapsed = 0;
   state.electionTimeout = state.config.electionTicks;

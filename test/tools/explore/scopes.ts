@@ -17,6 +17,8 @@ export const defaultScopes: readonly string[] = [
   "timeouts=1 proposals=1 heartbeats=1 crashes=1",
   "timeouts=2 crashes=1 slow=0",
   "timeouts=3 slow=0",
+  // IDs break the tie between pre-candidates only without symmetry.
+  "timeouts=2 losses=1 slow=0 symmetry=0",
   "timeouts=2 batches=2 slow=0",
   "timeouts=2 overtakes=2 slow=0",
   "timeouts=1 proposals=1 heartbeats=2 losses=2 slow=0",
