@@ -1,6 +1,9 @@
 /**
  * The leader's side of client forwarding (`forwarding.ts`). Each forwarded client gets its own `Frames`, as
  * if it were connected directly. Responses to a member's clients are sent round-robin.
+ *
+ * The two ends may notice a lost connection at different times, and the member may by then use a new link on another
+ * connection. So the leader drops no client without telling the member.
  */
 
 import type { OtherMembers } from "../handlers/contract.ts";
@@ -8,7 +11,12 @@ import type { HttpContext } from "../handlers/exchange.ts";
 import { type FrameCarrier, Frames } from "../handlers/frames.ts";
 import { frameCaller } from "../handlers/parse-frame.ts";
 import { VouchedFor } from "../listener/authenticate.ts";
-import type { ForwardedCaller, ForwardedFrames, ForwardedResponses } from "./forwarding.ts";
+import {
+  type ForwardedCaller,
+  type ForwardedFrames,
+  type ForwardedResponses,
+  linkLostCode,
+} from "./forwarding.ts";
 
 type ForwardedResponse = ForwardedResponses["answers"][number];
 
@@ -31,12 +39,19 @@ interface RemoteClient {
  * behind other clients' backlog of long responses.
  */
 const messageCharacters = 1 << 18;
+const droppedPerMessage = 4_096;
 
 /**
  * Retry interval while a member is not reading from its connection. Eventually the member either resumes
  * reading or the connection closes.
  */
 const retryMs = 50;
+
+/** A member that is unreachable for this long has lost its connections, and has dropped the link itself. */
+const notifyMsMax = 60_000;
+
+/** A member counts its links up from a random 40-bit number, so a slightly lower number is an earlier link. */
+const earlierLinksMax = 256;
 
 interface Parts {
   /** Generates a connection ID, which prefixes the connection's request IDs. */
@@ -58,6 +73,8 @@ export class ForwardedClients {
   handleMessage(member: string, message: ForwardedFrames): void {
     const { link } = message;
     let from = this.#links.get(member);
+    // A message on a dying connection can arrive after the first message of the next link.
+    if (from !== undefined && link < from.number && from.number - link <= earlierLinksMax) return;
     if (from?.number !== link) {
       from?.end();
       from = new LinkFrom(this.#context, link, this.#parts, (text) => this.#members.send(member, text));
@@ -66,10 +83,9 @@ export class ForwardedClients {
     from.handleMessage(message);
   }
 
-  /** Handles the loss of the connection to a member. The member will register its clients again. */
+  /** Handles the loss of a connection to a member. Frames or responses may have been lost. */
   handlePeerDisconnect(member: string): void {
-    this.#links.get(member)?.end();
-    this.#links.delete(member);
+    this.#links.get(member)?.handleCut();
   }
 }
 
@@ -79,6 +95,11 @@ class LinkFrom {
   readonly #newId: () => string;
   readonly #send: (text: string) => boolean;
   readonly #clients = new Map<number, RemoteClient>();
+  /** The clients that this node has closed, until the member reports their disconnect. */
+  readonly #closed = new Set<number>();
+  /** The dropped clients that the member has yet to be told about, and until when to try. */
+  #dropped: number[] = [];
+  #notifyUntilMs = Number.POSITIVE_INFINITY;
   /** Client callbacks to run at the end of this event loop iteration. */
   #turn: (() => void)[] = [];
   #isTurnDue = false;
@@ -110,9 +131,12 @@ class LinkFrom {
     }
     for (const [id, text, caller] of frames) {
       const client = this.#clients.get(id) ?? (caller && this.#add(id, caller));
-      // After this node closes a client's connection, frames that the client had already sent may still
-      // arrive.
-      if (client === undefined) continue;
+      if (client === undefined) {
+        if (text === null) this.#closed.delete(id);
+        // Frames that a closed client had already sent may still arrive.
+        else if (!this.#closed.has(id)) this.#reportDropped(id);
+        continue;
+      }
       if (text === null) {
         this.#clients.delete(id);
         client.frames.handleClose();
@@ -124,9 +148,26 @@ class LinkFrom {
     }
   }
 
+  /** Drops all clients. Earlier closes are reported again, because they may have been lost too. */
+  handleCut(): void {
+    const ids = [...this.#closed, ...this.#clients.keys()];
+    this.end();
+    for (const id of ids) this.#reportDropped(id);
+  }
+
+  #reportDropped(id: number): void {
+    this.#closed.add(id);
+    this.#dropped.push(id);
+    this.#notifyUntilMs = performance.now() + notifyMsMax;
+    this.#endTurnSoon();
+  }
+
+  /** Ends a link that the member has replaced, or will replace when it learns of the next leader. */
   end(): void {
     for (const { frames } of this.#clients.values()) frames.handleCut();
     this.#clients.clear();
+    this.#closed.clear();
+    this.#dropped = [];
     this.#withUnsent.clear();
     this.#characters = 0;
     this.#message = undefined;
@@ -203,17 +244,22 @@ class LinkFrom {
       if (this.#message === undefined) return;
       if (!this.#send(this.#message)) break;
       this.#message = undefined;
+      this.#notifyUntilMs = Number.POSITIVE_INFINITY;
     }
+    // A link with clients retries until the connection closes. Without any, there may be no connection to close.
+    if (this.#clients.size === 0 && performance.now() > this.#notifyUntilMs) return this.end();
     this.#isWaiting = true;
     setTimeout(() => {
       this.#isWaiting = false;
       this.#endTurnSoon();
-    }, retryMs);
+    }, retryMs).unref();
   }
 
   /** Builds the next message from each client's oldest response, round-robin. */
   #nextMessage(): string | undefined {
-    const responses: ForwardedResponse[] = [];
+    const responses = this.#dropped
+      .splice(0, droppedPerMessage)
+      .map((id): ForwardedResponse => [id, null, linkLostCode, "lost the connection to the leader"]);
     const before = this.#characters;
     for (const client of this.#withUnsent) {
       const response = client.responses.shift() as ForwardedResponse;
@@ -230,6 +276,7 @@ class LinkFrom {
 
   #close(id: number, client: RemoteClient, code: number, reason: string): void {
     this.#clients.delete(id);
+    this.#closed.add(id);
     this.#enqueue(client, [id, null, code, reason]);
   }
 }

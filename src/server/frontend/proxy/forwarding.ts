@@ -65,6 +65,12 @@ export interface ForwardedFrames {
   readonly read?: readonly (readonly [client: number, characters: number])[];
 }
 
+/**
+ * The close code by which the leader reports that it has dropped the link's clients. A member up to 0.5.0 closes
+ * each client with it, so it is a valid WebSocket code ("service restart").
+ */
+export const linkLostCode = 1012;
+
 /** A client that is connected to this node. */
 export interface ConnectedClient {
   readonly caller: ForwardedCaller;
@@ -297,6 +303,7 @@ export class Forwarding {
   handleMessage(member: string, { link, answers: responses }: ForwardedResponses): void {
     if (this.#link?.member !== member || this.#link.number !== link) return;
     for (const response of responses) {
+      if (response[1] === null && response[2] === linkLostCode) return this.#unlink();
       const client = this.#clients.get(response[0]);
       client?.handleResponse(response);
       if (client !== undefined && client.unreported >= readCharacters) this.#readers.add(response[0]);
