@@ -47,7 +47,7 @@ export interface ClientOptions {
 /** The shortest TTL that the default timing allows, for scenarios that wait for a lease to run out. */
 export const shortTtlMs = 6_000;
 /** No keepalive is due during a scenario with this TTL. */
-export const longTtlMs = 300_000;
+export const longTtlMs = 900_000;
 /** Detects a hang. It is not a limit on speed. */
 const hangTimeoutMs = 45_000;
 

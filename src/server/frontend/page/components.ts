@@ -72,7 +72,7 @@ export function manyHolders({ holders }: NamedView): string | undefined {
 }
 
 /**
- * Returns true if a renewal is overdue. Clients renew after a third of the TTL, and a renewal counts as
+ * Returns true if a renewal is overdue. Clients renew within a third of the TTL, and a renewal counts as
  * overdue after half of the TTL.
  */
 export function isRenewalOverdue({ ttlMs, expiresInMs }: SessionView): boolean {

@@ -1,4 +1,5 @@
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { leaseView } from "../../../../src/server/frontend/handlers/render/lease-view.ts";
 import { until } from "../../../support/wait.ts";
 import { type ServerFixture, startServer } from "./harness.ts";
 
@@ -31,8 +32,8 @@ describe("opening a session", () => {
       metadata: {},
       createdAt: expect.stringMatching(/^\d{4}-\d\d-\d\dT.*Z$/),
     });
-    expect(body["renewAfterMs"]).toBeLessThanOrEqual(5_000);
-    expect(body["renewAfterMs"]).toBeGreaterThanOrEqual(4_250);
+    expect(body["renewAfterMs"]).toBeLessThanOrEqual(1_500);
+    expect(body["renewAfterMs"]).toBeGreaterThanOrEqual(1_275);
     expect(body).not.toHaveProperty("ended");
     expect(headers["holdfast-revision"]).toBe(String(body["revision"]));
   });
@@ -253,4 +254,17 @@ describe("reading sessions", () => {
   ])("rejects the query %s", async (query) => {
     expect([400, 422]).toContain((await request("GET", `/v1/sessions?${query}`)).status);
   });
+});
+
+it.each([
+  [15_000, 150, 1_500],
+  [15_000, 300, 3_000],
+  [15_000, 100_000, 5_000],
+  [120_000, 1_000, 12_000],
+  [86_400_000, 1, 1_200_000],
+])("a TTL of %i ms among %i sessions is renewed within %i ms", (ttlMs, sessions, intervalMs) => {
+  const { renewAfterMs } = leaseView({ ttlMs, ref: "3b4c2c0e244f2642" }, 7, sessions);
+
+  expect(renewAfterMs).toBeLessThanOrEqual(intervalMs);
+  expect(renewAfterMs).toBeGreaterThanOrEqual(0.85 * intervalMs);
 });

@@ -38,10 +38,10 @@ import {
   tokenNameIn,
 } from "../../../../core/locks/records.ts";
 import { claimRejectionOf } from "../../../../core/locks/resources.ts";
-import { marginMs } from "../../../../core/locks/settings.ts";
 import type { View } from "../../../node/contract.ts";
 import { ResponseBudget } from "../load-shedding/response-budget.ts";
 import { chosenClaimId } from "../request/session-ref.ts";
+import { leaseView } from "./lease-view.ts";
 
 /** Maximum number of claims listed for a session. A multi-resource claim counts once per resource. */
 const claimsShown = 100;
@@ -79,45 +79,11 @@ export function tokenView(realm: string | undefined): { readonly token: string }
 
 // ---- sessions ---------------------------------------------------------------------------------------------
 
-/**
- * Upper bound on the renewal interval. When several clients share a named holder's session, one of them may
- * close and reopen it. The others must renew, and so notice the change, before the cluster discards its
- * record of the ended session (after one hour by default).
- */
-const renewalMsMax = 20 * 60_000;
-
-/**
- * Returns the lease from the client's point of view. The renewal interval is jittered to keep clients from
- * renewing in lockstep after a simultaneous start.
- */
-function leaseView(
-  { ttlMs, ref }: Session,
-  revision: number,
-): {
-  readonly ttlMs: number;
-  readonly leaseMs: number;
-  readonly renewAfterMs: number;
-} {
-  const thirdMs = Math.min(ttlMs / 3, renewalMsMax);
-  const renewAfterMs = Math.floor(thirdMs * (0.85 + 0.15 * jitterOf(ref, revision)));
-  return { ttlMs, leaseMs: Math.max(0, ttlMs - marginMs(ttlMs)), renewAfterMs };
-}
-
-/**
- * Returns a jitter value between 0 and 1 that varies by session and by renewal. The value is derived from a
- * hash, so no random source is needed.
- */
-function jitterOf(ref: string, revision: number): number {
-  let bits = Math.imul(Number.parseInt(ref.slice(0, 8), 16) ^ revision, 0x9e3779b1);
-  bits = Math.imul(bits ^ (bits >>> 15), 0x85ebca6b);
-  return ((bits ^ (bits >>> 13)) >>> 0) / 0x100000000;
-}
-
 export function sessionView(session: Session, view: View, revision: number): SessionView {
   return {
     sessionRef: session.ref,
     state: "live",
-    ...leaseView(session, revision),
+    ...leaseView(session, revision, view.state.sessions.size),
     expiresInMs: Math.max(0, session.expiresAt - view.clusterTimeMs),
     ...(session.lockDelayMs === undefined ? undefined : { lockDelayMs: session.lockDelayMs }),
     label: session.label,
@@ -229,7 +195,7 @@ export function keepAliveView(
   const { clusterTimeMs } = view;
   return {
     sessionRef: session.ref,
-    ...leaseView(session, revision),
+    ...leaseView(session, revision, view.state.sessions.size),
     clusterTimeMs,
     revision,
     ended: endedHolds(ends),
