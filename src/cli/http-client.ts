@@ -27,7 +27,7 @@ export type HttpClient = ReturnType<typeof createHttpClient>;
 export function connect(
   options: ClientFlags,
   defaultEndpoints: readonly string[] = localEndpoints,
-  more: Pick<RequestsOptions, "refusedRounds"> = {},
+  more: Pick<RequestsOptions, "refusedRounds" | "usesFullTimeout"> = {},
 ): HttpClient {
   try {
     // Validate the files up front. If a missing file were detected later, it would look like an unreachable

@@ -2,7 +2,7 @@
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
 import { start } from "../cli/process.ts";
 import type { Cluster } from "../support/cluster.ts";
-import { until } from "../support/wait.ts";
+import { pause, until } from "../support/wait.ts";
 import {
   createTools,
   eventNames,
@@ -84,6 +84,18 @@ describe("`holdfast elect`", () => {
     for (const { code, stdout } of await Promise.all([waiting.ended, plain.ended]))
       expect([code, stdout]).toEqual([0, "leads\n"]);
   });
+});
+
+test("`run` and `elect` wait for a named cluster that is down when they start", async () => {
+  await cluster.node("n1").stop();
+  const environment = { HOLDFAST_ENDPOINTS: cluster.urls.join() };
+  const started = ["run", "elect"].map((verb) => start([verb, name(), "--", "echo", "ran"], { environment }));
+  // Longer than a client tries the default endpoints.
+  await pause(6_000);
+  cluster.node("n1").start();
+  await cluster.leader();
+
+  for (const { ended } of started) expect(await ended).toMatchObject({ code: 0, stdout: "ran\n" });
 });
 
 describe("--at-least", () => {

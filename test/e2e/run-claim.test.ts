@@ -117,7 +117,15 @@ test("a successful run without -v adds no output of its own", async () => {
 test("a run exits with 69 without starting the command if no node is reachable", async () => {
   const [address] = await cluster.spareAddresses(1);
 
-  const ran = await runInProcess([name(), "--endpoint", `http://${address}`, "--", "true"]);
+  const ran = await runInProcess([
+    name(),
+    "--endpoint",
+    `http://${address}`,
+    "--timeout",
+    "2s",
+    "--",
+    "true",
+  ]);
 
   expect(ran.code).toBe(69);
   expect(eventNames(ran)).toEqual(["failed"]);

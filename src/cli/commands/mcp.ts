@@ -31,7 +31,8 @@ const parentPollMs = 500;
 
 export async function mcp({ options, output }: Online<McpCommandOptions>): Promise<number> {
   const resolver = resolverOf(options);
-  const client = connect(options);
+  // This client only reads. An agent should learn of an outage within seconds, not wait it out.
+  const client = connect(options, undefined, { refusedRounds: 7 });
   const stop = watchForStop();
   let agents: Agents | undefined;
   const start = (clientName: string): Agents => {

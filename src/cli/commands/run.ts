@@ -74,7 +74,9 @@ async function runUnder(
   let plan: RunPlan | undefined;
   try {
     plan = planRun(options, words, argv);
-    return await start({ plan, options, client: connect(options), signals, report });
+    // A cluster that the user has named may be restarting. At the default endpoints, there probably is none.
+    const client = connect(options, undefined, options.endpoint && { usesFullTimeout: true });
+    return await start({ plan, options, client, signals, report });
   } catch (error) {
     if (!(error instanceof CliError)) throw error;
     const { failure } = error;
