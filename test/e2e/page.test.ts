@@ -362,6 +362,8 @@ describe.skipIf(program === undefined)("the status page in a browser", () => {
     it("keeps working on a follower when the leader is killed, and reports quorum loss", async () => {
       const atFollower = await open(`${follower.url}/`);
       const atLeader = await open(`${leader.url}/`);
+      // On a busy machine, leadership may have moved during the earlier tests.
+      await cluster.makeLeader(leader);
       await atFollower.page.getByText(`Healthy: 3 of 3 members reachable. Leader: ${leader.id}.`).waitFor();
       await atLeader.page.getByText("Healthy: 3 of 3 members reachable").waitFor();
       await claim(leader.url, "holder of all", "orders/42");

@@ -138,14 +138,19 @@ describe("a follower", () => {
     const { waiter, release } = await contend("polled");
     const queued = await send("POST /v1/claims", { ...waiter, pollMs: 50 });
     const head = await send("HEAD /v1/claims/polled");
-    const polls = Array.from({ length: 100 }, () => send("GET /v1/claims/polled"));
     const acquire = send("POST /v1/claims", waiter);
-    await queueLengthOf("polled");
+    const polls = [];
+    // A burst of 100 handshakes can overload a slow node, which then rightly rejects requests.
+    while (polls.length < 100) {
+      polls.push(...Array.from({ length: 10 }, () => send("GET /v1/claims/polled")));
+      await queueLengthOf("polled");
+    }
 
     await release();
 
     expect([queued.status, queued.headers.location, head.status]).toEqual([202, "/v1/claims/polled", 202]);
-    for (const { body } of await Promise.all([acquire, ...polls])) expect(body.state).toBe("held");
+    for (const { body } of await Promise.all([acquire, ...polls]))
+      expect(body.state, body.detail).toBe("held");
   });
 
   it("cancels a wait when the client disconnects", async () => {

@@ -282,9 +282,18 @@ export class Cluster {
     await node.stop();
     node.start({ inProcess: false });
     await this.ready(node);
-    const moved = await holdfast(["cluster", "transfer-leadership", "--to", "n1"], this.urls);
-    if (moved.code !== 0) throw new Error(moved.stderr);
+    await this.makeLeader(node);
     return node;
+  }
+
+  /** Raft aborts a transfer after one election timeout, so a slow node may need several. */
+  async makeLeader({ id }: ClusterNode): Promise<void> {
+    let last: CliResult | undefined;
+    const transfer = async (): Promise<boolean> => {
+      last = await holdfast(["cluster", "transfer-leadership", "--to", id], this.urls);
+      return last.code === 0;
+    };
+    await eventually(transfer, () => `${id} did not become the leader: ${last?.stderr}`);
   }
 
   async ready(node: ClusterNode): Promise<void> {

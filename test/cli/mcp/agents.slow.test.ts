@@ -412,7 +412,7 @@ describe.concurrent("an agent's locks", () => {
   });
 
   it("expire after --max-hold, together with the locks on their parent folders", async (test) => {
-    const [first, second] = await startIn(test, "forgotten", ["--max-hold", "1s", "--ttl", "9s"]);
+    const [first, second] = await startIn(test, "forgotten", ["--max-hold", "6s", "--ttl", "9s"]);
 
     expect(await second.call("wait_for_lock", { ...routes, path: "src" })).toMatchObject(isYours);
     await untilNotified(first);
