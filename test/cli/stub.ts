@@ -11,7 +11,13 @@ export interface StubRequest {
 }
 
 export type StubResponse =
-  | { readonly status: number; readonly body?: unknown; readonly headers?: Readonly<Record<string, string>> }
+  | {
+      readonly status: number;
+      readonly body?: unknown;
+      readonly headers?: Readonly<Record<string, string>>;
+      /** Omits the header that identifies a node. */
+      readonly isForeign?: true;
+    }
   /** Never responds. */
   | "silence"
   /** Closes the connection. */
@@ -48,7 +54,7 @@ export async function createStub(
     }
     response.writeHead(reply.status, {
       "content-type": "application/json",
-      "holdfast-node": "stub",
+      ...(reply.isForeign !== true && { "holdfast-node": "stub" }),
       ...reply.headers,
     });
     response.end(typeof reply.body === "string" ? reply.body : JSON.stringify(reply.body ?? {}));
