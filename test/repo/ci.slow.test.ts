@@ -23,6 +23,7 @@ function createCheckout() {
   cpSync(join(root, ".ci"), join(cwd, ".ci"), { recursive: true });
   for (const file of [".ci/install", "tools/node/node_modules/.bin/node"]) write(file, "#!/bin/sh\n");
   for (const file of ["tools/first/npm", "tools/first/npx"]) write(file, npm);
+  write("test/tools/chaos/cli.mjs", 'console.log("1 passed, 0 failed, 0 skipped");');
   write("src/a.ts", "");
   write(".gitignore", "test/calls\ntest/.artifacts\n");
   const run = (args: string[], variables = {}) => {
