@@ -225,8 +225,12 @@ export class Cluster {
         const { currentTerm, votedFor, role } = receiver.core;
         raftOf(receiver).message(this.scope.ids[from] as string, content);
         const { core: after } = receiver;
+        // The only change allowed is that a pre-candidate withdraws (`tie-break.ts`).
+        const hasWithdrawn = role === "pre-candidate" && after.role === "follower" && after.hasWithdrawn;
         const isSame =
-          after.currentTerm === currentTerm && after.votedFor === votedFor && after.role === role;
+          after.currentTerm === currentTerm &&
+          after.votedFor === votedFor &&
+          (after.role === role || hasWithdrawn);
         if (kind === "pre-vote" && !isSame)
           throw new Error("a pre-vote request changed the receiver's state (Raft §9.6)");
       };
