@@ -1,5 +1,6 @@
 /** Tests the client library against a real node over HTTP: acquiring locks and reporting lost locks. */
 import { channel } from "node:diagnostics_channel";
+import type { Socket } from "node:net";
 import { hostname } from "node:os";
 import { describe, expect, it } from "vitest";
 import {
@@ -315,10 +316,16 @@ describe("closing a client", () => {
 it("many waiters in one process share one connection, need two requests each and get the lock in order", async () => {
   const connected = channel("net.client.socket");
   let sockets = 0;
-  const count = (): void => void sockets++;
+  // The channel covers the whole worker, in which clients of earlier tests may still be retrying.
+  const count = (message: unknown): void => {
+    const { socket } = message as { socket: Socket };
+    socket.once("connect", () => socket.remotePort === Number(new URL(setup.server.url).port) && sockets++);
+  };
+  connected.subscribe(count);
   const one = client();
   const first = await one.lock("crowd");
-  connected.subscribe(count);
+  expect(sockets).toBeGreaterThan(0);
+  sockets = 0;
   const waiters = scaled(1_000, 100);
   const order: number[] = [];
   const all = Promise.all(
