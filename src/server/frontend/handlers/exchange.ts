@@ -95,7 +95,7 @@ export type Respond = (
 
 /** Takes over a request that would otherwise be redirected to the leader (`leader-proxy.ts`). */
 export interface RequestProxy {
-  isAvailable(): boolean;
+  isAvailable(isLeaderKnown: boolean): boolean;
   /** Responds in place of the exchange, which has ended. */
   takeOver(): void;
 }
@@ -479,11 +479,11 @@ export class Exchange<Id extends RouteId = RouteId> {
 
   /**
    * Redirects the client to the leader, or proxies the request; it has had no effect here. Responds with 503 if
-   * no leader is known.
+   * no leader is known, unless the proxy holds the request until there is one.
    */
   sendToLeader(reply: NotLeading): void {
     const url = leaderUrl(this.context.options, reply);
-    if (url !== undefined && this.#proxy?.isAvailable() === true) {
+    if (this.#proxy?.isAvailable(url !== undefined) === true) {
       if (this.withdraw()) this.#proxy.takeOver();
       return;
     }

@@ -14,9 +14,15 @@ import { callerOf } from "../listener/authenticate.ts";
 import { fairnessKeyOf } from "../listener/fair-share.ts";
 import { dispatch } from "./dispatch.ts";
 import { ClientConnection, type HttpContext } from "./exchange.ts";
-import type { NodeRoute } from "./handler-request.ts";
+import type { HandlerRequest, NodeRoute } from "./handler-request.ts";
 import type { RequestOrder } from "./load-shedding/request-queue.ts";
-import { type FrameCaller, type FramedRequest, parseFrame, type ValidRequest } from "./parse-frame.ts";
+import {
+  type FrameCaller,
+  type FramedRequest,
+  type ParsedFrame,
+  parseFrame,
+  type ValidRequest,
+} from "./parse-frame.ts";
 import { type Problem, problemBody, runGuarded, tooManyRequests } from "./render/problems.ts";
 import { audit } from "./request/audit.ts";
 import { authorize } from "./request/authorize.ts";
@@ -32,6 +38,9 @@ export interface FrameCarrier {
   unread(): number;
   close(code: number, reason: string): void;
 }
+
+/** Returns the request, changed so that it is proxied instead of redirected (`leader-proxy.ts`). */
+type AttachProxy = (incoming: HandlerRequest, reject: (problem: Problem) => void) => HandlerRequest;
 
 /**
  * RFC 6455 close code for a frame without a valid request number. The server cannot respond to such a frame.
@@ -54,6 +63,7 @@ export class Frames {
   readonly #context: HttpContext;
   readonly #carrier: FrameCarrier;
   readonly #from: FrameCaller;
+  readonly #attachProxy: AttachProxy | undefined;
   /** Prefix of this connection's request IDs. */
   readonly #id: string;
   readonly #inFlight: ClientConnection;
@@ -67,7 +77,14 @@ export class Frames {
   /** The leader's URL, if the last response was a redirect. */
   #leaderUrl: string | undefined;
 
-  constructor(context: HttpContext, carrier: FrameCarrier, id: string, from: FrameCaller) {
+  constructor(
+    context: HttpContext,
+    carrier: FrameCarrier,
+    id: string,
+    from: FrameCaller,
+    attachProxy?: AttachProxy,
+  ) {
+    this.#attachProxy = attachProxy;
     this.#from = from;
     this.#context = context;
     this.#carrier = carrier;
@@ -84,9 +101,10 @@ export class Frames {
   }
 
   /** Handles one frame, which holds a request or an array of requests. Each is queued by its own class. */
-  handleFrame(text: string): void {
+  handleFrame(frame: string | ParsedFrame): void {
     this.#guard(() => {
-      const { requests, error } = parseFrame(text, this.#from, this.#context.limits.urlCharacters);
+      const { text, requests, error } =
+        typeof frame === "string" ? parseFrame(frame, this.#from, this.#context.limits.urlCharacters) : frame;
       if (error !== undefined) return this.#close(unreadableCode, error);
       for (const each of requests) this.#submit(each, Math.ceil(text.length / requests.length));
     });
@@ -145,7 +163,7 @@ export class Frames {
     if (rejection !== undefined)
       audit(this.#context, match, { caller, from, status: errorEntry(rejection.code).status, requestId });
     const startedMs = this.#carrier.nowMs();
-    const problem = dispatch(this.#context, {
+    const incoming: HandlerRequest = {
       request: {
         id: requestId,
         headers: { ...this.#from.headers, "holdfast-session": session },
@@ -166,7 +184,9 @@ export class Frames {
         options.onResponse?.(id, status, this.#carrier.nowMs() - startedMs);
         audit(this.#context, match, { caller, from, status, requestId });
       },
-    });
+    };
+    const proxied = this.#attachProxy?.(incoming, (late) => this.#reject(n, late, id));
+    const problem = dispatch(this.#context, proxied ?? incoming);
     if (problem !== undefined) this.#reject(n, problem, id);
   }
 

@@ -2,14 +2,18 @@
  * Serves one client of `GET /v1/connect`. On the leader, the client's frames are handled by `frames.ts`; on a
  * follower, they are forwarded (`forwarding.ts`). The mode switches when leadership changes. The server stops
  * reading from a client that is not reading its responses.
+ *
+ * With `Holdfast-Pass-On`, keepalives bypass both modes. Each is served or proxied by itself, like an HTTP request
+ * (`leader-proxy.ts`), so no leader change closes a connection that carries nothing else.
  */
 import type { IncomingHttpHeaders } from "node:http";
 import type { WebSocket } from "ws";
 import { passOnHeader } from "../../../api/frames.ts";
 import type { HttpContext } from "../handlers/exchange.ts";
 import { type FrameCarrier, Frames } from "../handlers/frames.ts";
-import { type FrameCaller, parseFrame } from "../handlers/parse-frame.ts";
+import { type FrameCaller, type ParsedFrame, parseFrame } from "../handlers/parse-frame.ts";
 import { runGuarded } from "../handlers/render/problems.ts";
+import { type ProxyClock, realClock } from "../proxy/clock.ts";
 import {
   type ClientFrame,
   type ConnectedClient,
@@ -18,6 +22,7 @@ import {
   type Forwarding,
   forwardedCaller,
 } from "../proxy/forwarding.ts";
+import { LeaderProxy } from "../proxy/leader-proxy.ts";
 import type { Pings } from "./pings.ts";
 
 export interface OpenedSocket {
@@ -32,8 +37,11 @@ export class WebSocketConnection implements FrameCarrier, ConnectedClient {
   readonly #context: HttpContext;
   readonly #socket: WebSocket;
   readonly #opened: OpenedSocket;
+  readonly #clock: ProxyClock;
   /** Created when the first frame is handled on this node. */
   #frames: Frames | undefined;
+  /** Created for the first keepalive of a client that requires proxying. */
+  #keepAlives: Frames | undefined;
   /** Set while the client's frames are forwarded. */
   #forwarder: Forwarder | undefined;
 
@@ -41,12 +49,13 @@ export class WebSocketConnection implements FrameCarrier, ConnectedClient {
     this.#context = context;
     this.#socket = socket;
     this.#opened = opened;
+    this.#clock = opened.forwarding?.clock ?? realClock;
   }
 
   start(): void {
     const socket = this.#socket;
     const { pings, forwarding } = this.#opened;
-    if (this.#isNotLeader) this.#forwarder = forwarding?.add(this);
+    if (this.#isNotLeader && !this.requiresProxy) this.#forwarder = forwarding?.add(this);
     socket.on("pong", () => pings.recordRead(socket));
     socket.on("message", (bytes, isBinary) => {
       pings.recordMessage(socket);
@@ -58,6 +67,7 @@ export class WebSocketConnection implements FrameCarrier, ConnectedClient {
     socket.on("close", () => {
       this.#forwarder?.end();
       this.#frames?.handleClose();
+      this.#keepAlives?.handleClose();
     });
     // `ws` has already handled the malformed or oversized frame and is closing the connection.
     socket.on("error", () => undefined);
@@ -69,18 +79,33 @@ export class WebSocketConnection implements FrameCarrier, ConnectedClient {
 
   #take(text: string): void {
     if (this.#socket.readyState !== this.#socket.OPEN) return;
-    const { forwarding, from } = this.#opened;
+    const { forwarding } = this.#opened;
+    const parsed = this.requiresProxy ? this.#parse(text) : undefined;
+    if (forwarding !== undefined && parsed !== undefined && hasOnlyKeepAlives(parsed))
+      return this.#handleKeepAlives(parsed, forwarding);
     // If this node is no longer the leader and the client has no pending requests, switch to forwarding so
     // that the client need not reconnect.
     const maySwitch = this.#forwarder === undefined && this.#isNotLeader && this.#frames?.isIdle !== false;
     if (maySwitch && forwarding?.mayStay(this.requiresProxy)) this.#forwarder = forwarding.add(this);
-    if (this.#forwarder === undefined) this.#handleLocally(text);
-    else this.#forwarder.take(parseFrame(text, from, this.#context.limits.urlCharacters));
+    if (this.#forwarder === undefined) this.#handleLocally(parsed ?? text);
+    else this.#forwarder.take(parsed ?? this.#parse(text));
   }
 
-  #handleLocally(text: string): void {
+  #parse(text: string): ParsedFrame {
+    return parseFrame(text, this.#opened.from, this.#context.limits.urlCharacters);
+  }
+
+  #handleKeepAlives(frame: ParsedFrame, forwarding: Forwarding): void {
+    const { id, from, headers } = this.#opened;
+    this.#keepAlives ??= new Frames(this.#context, this, id, from, (incoming, reject) =>
+      new LeaderProxy(forwarding).attach(this.#context, incoming, { address: from.address, headers, reject }),
+    );
+    this.#keepAlives.handleFrame(frame);
+  }
+
+  #handleLocally(frame: string | ParsedFrame): void {
     this.#frames ??= new Frames(this.#context, this, this.#opened.id, this.#opened.from);
-    this.#frames.handleFrame(text);
+    this.#frames.handleFrame(frame);
   }
 
   serveLocally(waiting: readonly ClientFrame[]): void {
@@ -116,11 +141,11 @@ export class WebSocketConnection implements FrameCarrier, ConnectedClient {
   }
 
   nowMs(): number {
-    return performance.now();
+    return this.#clock.nowMs();
   }
 
   afterTurn(run: () => void): void {
-    setImmediate(run);
+    this.#clock.afterTurn(run);
   }
 
   pause(): void {
@@ -132,10 +157,17 @@ export class WebSocketConnection implements FrameCarrier, ConnectedClient {
   }
 
   close(code: number, reason: string): void {
+    // Clients assume that no request is executed after the connection has closed.
+    this.#frames?.handleClose();
+    this.#keepAlives?.handleClose();
     this.#socket.close(code, reason);
   }
 
   terminate(): void {
     this.#socket.terminate();
   }
+}
+
+function hasOnlyKeepAlives({ requests }: ParsedFrame): boolean {
+  return requests.length > 0 && requests.every((each) => "match" in each && each.match.id === "keep-alive");
 }

@@ -11,6 +11,7 @@ import type { HttpContext } from "../handlers/exchange.ts";
 import { type FrameCarrier, Frames } from "../handlers/frames.ts";
 import { frameCaller } from "../handlers/parse-frame.ts";
 import { VouchedFor } from "../listener/authenticate.ts";
+import { type ProxyClock, realClock } from "./clock.ts";
 import {
   type ForwardedCaller,
   type ForwardedFrames,
@@ -56,6 +57,7 @@ const earlierLinksMax = 256;
 interface Parts {
   /** Generates a connection ID, which prefixes the connection's request IDs. */
   readonly newId: () => string;
+  readonly clock?: ProxyClock;
 }
 
 export class ForwardedClients {
@@ -93,6 +95,7 @@ class LinkFrom {
   readonly number: number;
   readonly #context: HttpContext;
   readonly #newId: () => string;
+  readonly #clock: ProxyClock;
   readonly #send: (text: string) => boolean;
   readonly #clients = new Map<number, RemoteClient>();
   /** The clients that this node has closed, until the member reports their disconnect. */
@@ -113,9 +116,15 @@ class LinkFrom {
   /** True if the member reports how much its clients have read. Members running older versions do not. */
   #reportsRead = false;
 
-  constructor(context: HttpContext, number: number, { newId }: Parts, send: (text: string) => boolean) {
+  constructor(
+    context: HttpContext,
+    number: number,
+    { newId, clock = realClock }: Parts,
+    send: (text: string) => boolean,
+  ) {
     this.#context = context;
     this.#newId = newId;
+    this.#clock = clock;
     this.number = number;
     this.#send = send;
   }
@@ -158,7 +167,7 @@ class LinkFrom {
   #reportDropped(id: number): void {
     this.#closed.add(id);
     this.#dropped.push(id);
-    this.#notifyUntilMs = performance.now() + notifyMsMax;
+    this.#notifyUntilMs = this.#clock.nowMs() + notifyMsMax;
     this.#endTurnSoon();
   }
 
@@ -179,7 +188,7 @@ class LinkFrom {
 
   #add(id: number, { headers, address }: ForwardedCaller): RemoteClient {
     const carrier: FrameCarrier = {
-      nowMs: () => performance.now(),
+      nowMs: () => this.#clock.nowMs(),
       afterTurn: (run) => {
         this.#turn.push(run);
         this.#endTurnSoon();
@@ -226,7 +235,7 @@ class LinkFrom {
   #endTurnSoon(): void {
     if (this.#isTurnDue) return;
     this.#isTurnDue = true;
-    setImmediate(() => this.#endTurn());
+    this.#clock.afterTurn(() => this.#endTurn());
   }
 
   #endTurn(): void {
@@ -247,12 +256,12 @@ class LinkFrom {
       this.#notifyUntilMs = Number.POSITIVE_INFINITY;
     }
     // A link with clients retries until the connection closes. Without any, there may be no connection to close.
-    if (this.#clients.size === 0 && performance.now() > this.#notifyUntilMs) return this.end();
+    if (this.#clients.size === 0 && this.#clock.nowMs() > this.#notifyUntilMs) return this.end();
     this.#isWaiting = true;
-    setTimeout(() => {
+    this.#clock.after(retryMs, () => {
       this.#isWaiting = false;
       this.#endTurnSoon();
-    }, retryMs).unref();
+    });
   }
 
   /** Builds the next message from each client's oldest response, round-robin. */

@@ -15,6 +15,7 @@ import type { RequestClass } from "../../../api/routes.ts";
 import type { RequestFrame } from "../../../api/schemas.ts";
 import type { OtherMembers } from "../handlers/contract.ts";
 import type { HttpContext } from "../handlers/exchange.ts";
+import { type ProxyClock, realClock } from "./clock.ts";
 
 /** The client details that a forwarding member sends to the leader. */
 export interface ForwardedCaller {
@@ -76,6 +77,8 @@ export interface ConnectedClient {
   readonly caller: ForwardedCaller;
   /** True for a client that cannot be redirected. */
   readonly requiresProxy?: boolean;
+  /** Until this time the client's frames wait for a leader, however long there has been none. */
+  readonly holdUntilMs?: number | undefined;
   /** Sends a response frame to the client. */
   send(text: string): void;
   /** Returns true if the client has read nearly all of its responses. */
@@ -102,7 +105,7 @@ const pollEveryMs = 50;
 /** Poll interval when there are no forwarded clients. It is long so that an idle node rarely wakes up. */
 const idlePollMs = 1_000;
 /** How long frames wait for a new leader. Elections usually finish within this time. */
-const leaderWaitMs = 1_500;
+export const leaderWaitMs = 1_500;
 const redirectWindowMs = 10_000;
 /** Approximate maximum size of one message to the leader. */
 const charactersMax = 1 << 18;
@@ -116,8 +119,13 @@ const readCharacters = 1 << 17;
 /** Maximum number of pending renewals kept per client for resending. */
 const resendableMax = 8;
 
-/** Which node serves clients: this node, another member, or none (not yet known). */
-type ServingNode = "here" | "none" | { readonly member: string; readonly term: number };
+/**
+ * Which node serves clients: another member, or one of these.
+ * - `here`: this node, which is the leader or must redirect to it.
+ * - `electing`: none. The leader was lost within the last `leaderWaitMs`, so all frames wait for the next one.
+ * - `leaderless`: none for longer, or since startup. Only clients with a `holdUntilMs` wait.
+ */
+type ServingNode = "here" | "electing" | "leaderless" | { readonly member: string; readonly term: number };
 
 /** A forwarding link to one leader. It lasts for one term, or until the connection is lost. */
 interface Link {
@@ -130,16 +138,18 @@ interface Link {
  * - `deferrable`: a renewal that can wait for the next poll or for other frames.
  * - `reserved`: keeps or frees something, so it is not held back behind other clients' frames.
  * - `disconnect`: never held back, because it is not sent again.
+ * - `cleanup`: a disconnect that cancels nothing and only frees memory, so it waits for other frames.
  */
-type FrameKind = "ordinary" | "deferrable" | "reserved" | "disconnect";
+type FrameKind = "ordinary" | "deferrable" | "reserved" | "disconnect" | "cleanup";
 
 type Frame = ForwardedFrames["frames"][number];
 
 export class Forwarding {
+  readonly clock: ProxyClock;
   readonly #context: HttpContext;
   readonly #members: OtherMembers;
   readonly #clients = new Map<number, ForwardedClient>();
-  #pollTimer: NodeJS.Timeout | undefined;
+  #cancelPoll: (() => void) | undefined;
   #polledMs = Number.NEGATIVE_INFINITY;
   /** Result of the last poll. */
   #serving: ServingNode = "here";
@@ -148,6 +158,8 @@ export class Forwarding {
   #lastLink: number;
   #outbox: Frame[] = [];
   #characters = 0;
+  /** A flush sends the outbox only from this time on. */
+  #outboxDueMs = Number.POSITIVE_INFINITY;
   /** True once a message has been sent over this link. */
   #hasSent = false;
   /** Clients with large responses whose read progress has not been reported to the leader yet. */
@@ -160,7 +172,8 @@ export class Forwarding {
   #redirected = 0;
   #redirectedSinceMs = Number.NEGATIVE_INFINITY;
 
-  constructor(context: HttpContext, members: OtherMembers) {
+  constructor(context: HttpContext, members: OtherMembers, clock = realClock) {
+    this.clock = clock;
     this.#context = context;
     this.#members = members;
     // Start at a random number, so that link numbers differ after a restart.
@@ -169,11 +182,11 @@ export class Forwarding {
   }
 
   #pollAfter(ms: number): void {
-    clearTimeout(this.#pollTimer);
-    this.#pollTimer = setTimeout(() => {
+    this.#cancelPoll?.();
+    this.#cancelPoll = this.clock.after(ms, () => {
       this.#poll();
       this.#pollAfter(this.#clients.size > 0 ? pollEveryMs : idlePollMs);
-    }, ms).unref();
+    });
   }
 
   /**
@@ -181,7 +194,7 @@ export class Forwarding {
    * reported to the leader.
    */
   close(): void {
-    clearTimeout(this.#pollTimer);
+    this.#cancelPoll?.();
     this.#clients.clear();
   }
 
@@ -192,8 +205,10 @@ export class Forwarding {
    * the leader and is always forwarded.
    */
   mayStay(requiresProxy = false): boolean {
-    if (performance.now() - this.#polledMs > 2 * pollEveryMs) this.#poll();
-    return this.#serving === "none" || (this.#serving !== "here" && (requiresProxy || !this.#takeRedirect()));
+    if (this.clock.nowMs() - this.#polledMs > 2 * pollEveryMs) this.#poll();
+    if (this.#serving === "here") return false;
+    if (requiresProxy || this.#serving === "electing") return true;
+    return this.#serving !== "leaderless" && !this.#takeRedirect();
   }
 
   /** False if this node proxies every request. */
@@ -201,12 +216,22 @@ export class Forwarding {
     return this.#members.redirectedClients > 0;
   }
 
+  /** True if the leader runs an older version that accepts no forwarded frames. */
+  get mustRedirect(): boolean {
+    return this.#members.leader()?.takesClients === false;
+  }
+
   /** Returns true if a request can be forwarded now, or held until a leader is elected. */
-  canForward(): boolean {
+  canForward(holdUntilMs?: number): boolean {
     const serving = this.#findServingNode();
-    if (serving === "here") return false;
-    if (!this.#isLinkedTo(serving)) this.#poll();
+    if (serving === "here" || (serving === "leaderless" && !this.#mayHold(holdUntilMs))) return false;
+    // A poll visits every held client, so it must not run for each request.
+    if (serving !== this.#serving && !this.#isLinkedTo(serving)) this.#poll();
     return true;
+  }
+
+  #mayHold(untilMs: number | undefined): boolean {
+    return untilMs !== undefined && this.clock.nowMs() < untilMs && !this.#context.isClosing;
   }
 
   #isLinkedTo(serving: ServingNode): boolean {
@@ -216,7 +241,7 @@ export class Forwarding {
 
   /** Counts a new client, and returns true if it is within the current window's redirect quota. */
   #takeRedirect(): boolean {
-    const nowMs = performance.now();
+    const nowMs = this.clock.nowMs();
     if (nowMs - this.#redirectedSinceMs > redirectWindowMs) {
       this.#redirectedSinceMs = nowMs;
       this.#redirected = 0;
@@ -234,21 +259,23 @@ export class Forwarding {
     if (this.#clients.size === 1) this.#pollAfter(pollEveryMs);
     // Defer the poll until the caller has the returned forwarder, because the poll may stop forwarding and
     // serve the client locally.
-    if (this.#link === undefined) setImmediate(() => this.#poll());
+    if (this.#link === undefined && connected.holdUntilMs === undefined)
+      this.clock.afterTurn(() => this.#poll());
     return {
       take: (frame) => client.take(frame),
       end: () => {
-        if (this.#clients.delete(id) && client.isKnown) this.#send([id, null], "disconnect");
+        if (this.#clients.delete(id) && client.isKnown)
+          this.#send([id, null], client.hasOnlyRenewalsPending ? "cleanup" : "disconnect");
       },
     };
   }
 
   #findServingNode(): ServingNode {
     const node = this.#context.options.node();
-    const nowMs = performance.now();
+    const nowMs = this.clock.nowMs();
     if (node === undefined) return "here";
     const leader = node.notLeading() === undefined ? "here" : this.#members.leader();
-    if (leader === undefined) return nowMs - this.#leaderSeenMs < leaderWaitMs ? "none" : "here";
+    if (leader === undefined) return nowMs - this.#leaderSeenMs < leaderWaitMs ? "electing" : "leaderless";
     this.#leaderSeenMs = nowMs;
     // A leader running an older version does not accept forwarded frames, so clients are redirected to it
     // instead.
@@ -259,12 +286,13 @@ export class Forwarding {
   #poll(): void {
     const serving = this.#findServingNode();
     this.#serving = serving;
-    this.#polledMs = performance.now();
+    this.#polledMs = this.clock.nowMs();
     if (this.#isLinkedTo(serving)) return this.#resume();
     this.#unlink();
-    if (serving === "none") return;
-    if (serving !== "here") this.#link = { number: ++this.#lastLink, ...serving };
+    if (serving === "electing") return;
+    if (typeof serving === "object") this.#link = { number: ++this.#lastLink, ...serving };
     for (const [id, client] of this.#clients) {
+      if (serving === "leaderless" && this.#mayHold(client.holdUntilMs)) continue;
       // Clients may have connected while there was no leader. Decide now whether to forward or redirect each
       // of them.
       const isLeaving =
@@ -275,13 +303,14 @@ export class Forwarding {
         client.leave();
       } else client.resume();
     }
+    // Renewals that have waited for a leader do not wait for the next poll too.
+    this.#flush();
   }
 
   #unlink(): void {
     if (this.#link === undefined) return;
     this.#link = undefined;
-    this.#outbox = [];
-    this.#characters = 0;
+    this.#clearOutbox();
     this.#isStuck = false;
     this.#hasSent = false;
     this.#readers.clear();
@@ -314,13 +343,15 @@ export class Forwarding {
   #send(frame: Frame, kind: FrameKind): boolean {
     if (this.#link === undefined) return false;
     if (this.#isStuck) {
-      if (kind === "ordinary" || (kind !== "disconnect" && this.#characters > reservedCharactersMax))
+      if (kind === "ordinary" || (frame[1] !== null && this.#characters > reservedCharactersMax))
         return false;
-    } else if (kind !== "deferrable" && !this.#isFlushDue) {
+    } else if (kind !== "deferrable" && kind !== "cleanup" && !this.#isFlushDue) {
       this.#isFlushDue = true;
-      setImmediate(() => this.#flush());
+      this.clock.afterTurn(() => this.#flush());
     }
     this.#outbox.push(frame);
+    const dueMs = kind === "cleanup" ? this.clock.nowMs() + idlePollMs : Number.NEGATIVE_INFINITY;
+    this.#outboxDueMs = Math.min(this.#outboxDueMs, dueMs);
     this.#characters += frame[1]?.length ?? 0;
     if (!this.#isStuck && this.#characters > charactersMax) this.#flush();
     return true;
@@ -331,7 +362,7 @@ export class Forwarding {
     if (this.#link === undefined) return;
     const { number: link, member } = this.#link;
     const read = this.#read();
-    if (this.#outbox.length === 0 && read.length === 0) return;
+    if (!this.#isStuck && read.length === 0 && this.clock.nowMs() < this.#outboxDueMs) return;
     const includesRead = !this.#hasSent || read.length > 0;
     const message: ForwardedFrames = { link, frames: this.#outbox, ...(includesRead && { read }) };
     this.#isStuck = !this.#members.send(member, JSON.stringify(message));
@@ -341,8 +372,13 @@ export class Forwarding {
       this.#readers.delete(id);
       this.#clients.get(id)?.recordReported();
     }
+    this.#clearOutbox();
+  }
+
+  #clearOutbox(): void {
     this.#outbox = [];
     this.#characters = 0;
+    this.#outboxDueMs = Number.POSITIVE_INFINITY;
   }
 
   #read(): NonNullable<ForwardedFrames["read"]> {
@@ -400,6 +436,15 @@ class ForwardedClient {
 
   get requiresProxy(): boolean {
     return this.#connected.requiresProxy === true;
+  }
+
+  get holdUntilMs(): number | undefined {
+    return this.#connected.holdUntilMs;
+  }
+
+  /** Also true if nothing is pending. */
+  get hasOnlyRenewalsPending(): boolean {
+    return this.#resendable !== undefined;
   }
 
   take(frame: ClientFrame): void {

@@ -3,6 +3,9 @@
  * leader. The request becomes one frame of its own forwarded client (`forwarding.ts`), so the leader sees the
  * caller's token and address, and applies its permissions and limits. On this node it stays an exchange, so it is
  * admitted, disconnected and shut down like any other request.
+ *
+ * A keepalive that finds no leader is held for `leaderWaitMs`, because rejected keepalives would be retried just when
+ * the nodes need their CPU for the election.
  */
 import type { IncomingHttpHeaders } from "node:http";
 import { stringify } from "node:querystring";
@@ -12,17 +15,20 @@ import { isSessionId, pollMsMax } from "../../../api/names.ts";
 import { routeOf } from "../../../api/routes.ts";
 import type { RequestFrame } from "../../../api/schemas.ts";
 import { dispatch } from "../handlers/dispatch.ts";
-import type { Exchange, HttpContext } from "../handlers/exchange.ts";
+import type { Exchange, HttpContext, RequestProxy } from "../handlers/exchange.ts";
 import type { HandlerRequest } from "../handlers/handler-request.ts";
+import { unappliedProblem } from "../handlers/render/outcomes.ts";
 import { badRequest, headersFor, type Problem, type ProblemFields } from "../handlers/render/problems.ts";
 import { authorize } from "../handlers/request/authorize.ts";
 import { generateId } from "../handlers/request/fields.ts";
 import { sendBackupFrom } from "../handlers/routes/backup.ts";
 import { upgradeRequired } from "../handlers/routes/connect.ts";
-import { type Forwarding, forwardedCaller } from "./forwarding.ts";
+import { type ForwardedCaller, type Forwarding, forwardedCaller, leaderWaitMs } from "./forwarding.ts";
 
 interface ProxiedClient {
   readonly address: string;
+  /** The headers that identify the caller. Default: those of the request. */
+  readonly headers?: IncomingHttpHeaders;
   /** Responds to a request that was rejected before it became an exchange. */
   reject(problem: Problem): void;
 }
@@ -48,32 +54,43 @@ export class LeaderProxy {
   /** Returns the request, changed so that it is proxied instead of redirected. */
   attach(context: HttpContext, incoming: HandlerRequest, client: ProxiedClient): HandlerRequest {
     const forwarding = this.#forwarding;
-    const arrivedMs = performance.now();
+    const arrivedMs = forwarding.clock.nowMs();
+    const isKeepAlive = incoming.match.id === "keep-alive";
+    const holdUntilMs = isKeepAlive ? arrivedMs + leaderWaitMs : undefined;
     const redispatch = (request: HandlerRequest): void => {
       const problem = dispatch(context, request);
       if (problem !== undefined) client.reject(problem);
     };
-    // This node has become the leader, or it cannot reach the leader and redirects after all.
+    // This node has become the leader, or it cannot reach one. Any request but a keepalive may now be redirected.
     const serveLocally = (): void => {
       const authorization = authorize(incoming.identify(), incoming.match);
       redispatch({
         ...incoming,
         authorization,
         request: { ...incoming.request, caller: authorization.caller },
+        proxy: isKeepAlive ? proxy : undefined,
       });
     };
-    const handler = (exchange: Exchange): void =>
-      new ProxiedRequest(exchange, incoming, { forwarding, address: client.address, serveLocally }).start(
-        Math.floor(performance.now() - arrivedMs),
-      );
-    const takeOver = (): void => redispatch({ ...incoming, handler });
-    return { ...incoming, proxy: { isAvailable: () => forwarding.canForward(), takeOver } };
+    const handler = (exchange: Exchange): void => {
+      if (isKeepAlive && !forwarding.canForward(holdUntilMs))
+        return exchange.problem(unappliedProblem(context.options, { kind: "not-leader", leader: undefined }));
+      const caller = forwardedCaller(client.address, client.headers ?? incoming.request.headers);
+      const deps = { forwarding, caller, holdUntilMs, serveLocally };
+      new ProxiedRequest(exchange, incoming, deps).start(Math.floor(forwarding.clock.nowMs() - arrivedMs));
+    };
+    const proxy: RequestProxy = {
+      isAvailable: (isLeaderKnown) =>
+        isKeepAlive ? !forwarding.mustRedirect : isLeaderKnown && forwarding.canForward(),
+      takeOver: () => redispatch({ ...incoming, handler }),
+    };
+    return { ...incoming, proxy };
   }
 }
 
 interface ProxiedRequestDeps {
   readonly forwarding: Forwarding;
-  readonly address: string;
+  readonly caller: ForwardedCaller;
+  readonly holdUntilMs: number | undefined;
   serveLocally(): void;
 }
 
@@ -141,11 +158,12 @@ class ProxiedRequest {
 
   #forward(frame: RequestFrame, onResponse: (response: ResponseFrame) => void): void {
     const exchange = this.#exchange;
-    const { forwarding, address, serveLocally } = this.#deps;
+    const { forwarding, caller, holdUntilMs, serveLocally } = this.#deps;
     const isWrite = frame.method !== "GET";
     const lose = (): void => exchange.problem(isWrite ? this.#unknownOutcome() : leaderChanged);
     const forwarder = forwarding.add({
-      caller: forwardedCaller(address, exchange.request.headers),
+      caller,
+      holdUntilMs,
       requiresProxy: true,
       send: (text) => {
         const response = [JSON.parse(text) as ResponseFrame | ResponseFrame[]].flat().at(-1);

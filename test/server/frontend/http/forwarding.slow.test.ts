@@ -5,7 +5,7 @@
 import { afterEach, beforeEach, describe, expect, it, vi } from "vitest";
 import { until } from "../../../support/wait.ts";
 import { type FrameClient, openFrames } from "./frame-client.ts";
-import { delegate, type ServerFixture, startServer } from "./harness.ts";
+import { delegate, firstToken, type ServerFixture, startServer } from "./harness.ts";
 
 /** Three nodes with separate logs. The `leader` variable selects which one acts as the leader. */
 const names = ["a", "b", "c"] as const;
@@ -284,6 +284,78 @@ it("large responses to one client, read or unread, do not starve other clients",
   // If both clients received every response, the total would be 190 MB.
   expect(total).toBeLessThan(140_000_000);
   expect(responses.every(({ status, body }) => status === 200 || body["reason"] === "connection")).toBe(true);
+});
+
+describe("a keepalive that asks for proxying", () => {
+  const headers = { "holdfast-pass-on": "yes" };
+  const sessionId = "session-that-rotates";
+  const path = `/v1/sessions/${sessionId}:keepalive`;
+  let client: FrameClient;
+
+  beforeEach(async () => {
+    redirectedClients = 100;
+    await openEverywhere(sessionId);
+    client = await openFrames(nodes.b.url, headers);
+    clients.push(client);
+  });
+
+  async function renewOverBoth(): Promise<unknown[]> {
+    const responses = await Promise.all([
+      nodes.b.request("POST", path, {}, headers),
+      client.request("POST", path, {}),
+    ]);
+    return responses.map(({ status, body }) => body["code"] ?? status);
+  }
+
+  it.each(["b", "c"] as const)(
+    "is held after a long leaderless period, until %s is elected",
+    async (next) => {
+      leader = undefined;
+      expect(await renewOverBoth()).toEqual(["no-leader", "no-leader"]);
+      clients.push(await openFrames(nodes.b.url, headers));
+
+      const held = renewOverBoth();
+      await leaderChecked();
+      elect(next);
+
+      expect(await held).toEqual([200, 200]);
+    },
+  );
+
+  it("follows the new leader if this node steps down while serving it", async () => {
+    elect("b");
+    await leaderChecked();
+    const { mock } = vi.spyOn(nodes.b.node, "keepAlive").mockImplementation(() => undefined);
+    const pending = renewOverBoth();
+    await until(() => mock.calls.length === 2);
+
+    elect("c");
+    for (const [, reply] of mock.calls) reply({ kind: "not-leader", leader: "n2" });
+
+    expect([...(await pending), ...(await renewOverBoth())]).toEqual([200, 200, 200, 200]);
+  });
+
+  it("carries the token of its WebSocket to the leader", async () => {
+    const withToken = await openFrames(nodes.b.url, { ...headers, "holdfast-token": firstToken });
+    clients.push(withToken);
+    unreachable.add("a");
+
+    withToken.send(renewal(1, sessionId));
+    await until(() => dropped.includes(":keepalive"));
+
+    expect(dropped).toContain(firstToken);
+  });
+
+  it("is no longer held when the node shuts down", async () => {
+    leader = undefined;
+    await renewOverBoth();
+    client.send(renewal(100, sessionId));
+    await client.request("GET", "/v1/settings");
+
+    await nodes.b.server.close();
+
+    expect((await client.responseTo(100)).body["code"]).toBe("shutting-down");
+  });
 });
 
 describe("a client that cannot follow a redirect", () => {
