@@ -1,35 +1,40 @@
 /**
  * Starts client TLS handshakes a few at a time. Each handshake blocks the event loop for a millisecond or
  * more, and thousands of clients reconnect together when another node fails. Pacing the handshakes lets the
- * node process heartbeats and session renewals between them.
+ * node serve its peers and open connections between them, while every iteration still starts some.
  */
 import type { Socket } from "node:net";
 
 const handshakesPerIteration = 4;
 
-interface PendingHandshake {
-  readonly socket: Socket;
-  readonly begin: () => void;
-}
-
 export class Handshakes {
-  readonly #waiting: PendingHandshake[] = [];
+  /** Each returns false if its client has gone. */
+  readonly #waiting: (() => boolean)[] = [];
+  /** The number of those that have waited for a whole iteration. */
+  #ready = 0;
 
-  /** Calls `begin` in a later event loop iteration, unless the socket has closed by then. */
+  /**
+   * Calls `begin` in a later event loop iteration, unless the client has closed the connection. After a stall,
+   * the accept queue is full of such connections, and their handshakes would delay the clients' retries.
+   */
   add(socket: Socket, begin: () => void): void {
-    socket.on("error", ignore);
-    if (this.#waiting.push({ socket, begin }) === 1) setImmediate(() => this.#startNext());
+    const destroy = (): void => void socket.destroy();
+    // A stream reports its end only once its data has been read.
+    const hello: unknown = socket.read();
+    socket.on("error", destroy).on("end", destroy);
+    const start = (): boolean => {
+      if (socket.destroyed) return false;
+      socket.off("error", destroy).off("end", destroy).unshift(hello);
+      begin();
+      return true;
+    };
+    if (this.#waiting.push(start) === 1) setImmediate(() => this.#startNext());
   }
 
   #startNext(): void {
-    const next = this.#waiting.splice(0, handshakesPerIteration);
-    if (this.#waiting.length > 0) setImmediate(() => this.#startNext());
-    for (const { socket, begin } of next) {
-      socket.off("error", ignore);
-      if (!socket.destroyed) begin();
-    }
+    for (let started = 0; this.#ready > 0 && started < handshakesPerIteration; this.#ready--)
+      if (this.#waiting.shift()?.() === true) started++;
+    this.#ready = this.#waiting.length;
+    if (this.#ready > 0) setImmediate(() => this.#startNext());
   }
 }
-
-/** An error closes the socket, and needs no other handling. */
-function ignore(): void {}
