@@ -248,6 +248,10 @@ export const responseSchemas = {
         ...count,
         description: "The cluster's `configuration.index`. When it changes, fetch the members again.",
       },
+      keepAliveNodes: {
+        ...count,
+        description: "The number of nodes to rotate keepalives over: 3, or 1 if connections are scarce.",
+      },
     },
   ),
   Sessions: page("Session"),

@@ -8,6 +8,7 @@ import type { HttpServerOptions } from "./contract.ts";
 import type { HttpContext, HttpHost } from "./exchange.ts";
 import { HistorySearches } from "./history/searches.ts";
 import { Admission } from "./load-shedding/admission.ts";
+import { KeepAliveNodes } from "./load-shedding/keepalive-nodes.ts";
 import { RequestQueue } from "./load-shedding/request-queue.ts";
 import { SliceScheduler } from "./load-shedding/slice-scheduler.ts";
 import { FailoverPolls } from "./watch/failover-polls.ts";
@@ -37,6 +38,7 @@ export function createContext(
     inFlight: new LinkedList(),
     admission: new Admission(limits),
     failoverPolls: new FailoverPolls(after, options.connections),
+    keepAliveNodes: new KeepAliveNodes(options.connections),
     scans: new SliceScheduler(() => performance.now(), after),
     historySearches: new HistorySearches(options, host),
     oldestCache: new Map(),

@@ -17,6 +17,7 @@ import type { ListenerLimits } from "../listener/limits.ts";
 import type { HttpServerOptions } from "./contract.ts";
 import type { HistorySearches } from "./history/searches.ts";
 import { type Admission, unreadBytesMax } from "./load-shedding/admission.ts";
+import type { KeepAliveNodes } from "./load-shedding/keepalive-nodes.ts";
 import type { RequestQueue } from "./load-shedding/request-queue.ts";
 import { ResponseBudget } from "./load-shedding/response-budget.ts";
 import type { SliceScheduler } from "./load-shedding/slice-scheduler.ts";
@@ -110,6 +111,7 @@ export interface HttpContext {
   readonly inFlight: LinkedList<Exchange>;
   readonly admission: Admission;
   readonly failoverPolls: FailoverPolls;
+  readonly keepAliveNodes: KeepAliveNodes;
   readonly scans: SliceScheduler;
   readonly historySearches: HistorySearches;
   /** Responses to `GET /v1/oldest`, keyed by the caller's permissions and the list length. */

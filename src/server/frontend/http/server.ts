@@ -49,6 +49,7 @@ export async function createHttpServer(
   const app = createApp(context, forwarding && new LeaderProxy(forwarding.outbound));
   await app.ready();
   const listener = createListener(app.server, options, limits, heldBytes);
+  context.keepAliveNodes.countConnections = () => listener.open;
   listener.server.on("connection", () => requestQueue.recordAccepted());
   // Do not limit the header count, because Node.js would silently drop the excess headers, possibly including
   // Content-Length. Total header size is already limited.

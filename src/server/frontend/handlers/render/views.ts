@@ -190,7 +190,13 @@ export function keepAliveView(
     ends,
     revision,
     configurationIndex,
-  }: { readonly ends: readonly Claim[]; readonly revision: number; readonly configurationIndex: number },
+    keepAliveNodes,
+  }: {
+    readonly ends: readonly Claim[];
+    readonly revision: number;
+    readonly configurationIndex: number;
+    readonly keepAliveNodes: number;
+  },
 ): KeepAliveView {
   const { clusterTimeMs } = view;
   return {
@@ -201,6 +207,7 @@ export function keepAliveView(
     ended: endedHolds(ends),
     revokes: revokesOf(session, view),
     configurationIndex,
+    keepAliveNodes,
   };
 }
 

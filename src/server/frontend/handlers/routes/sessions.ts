@@ -102,9 +102,11 @@ function respondToRenewal(
       const { session, unseenEnds: ends } = outcome;
       const { node } = exchange;
       const { configurationIndex } = node;
+      const view = node.staleView();
+      const keepAliveNodes = exchange.context.keepAliveNodes.current(view.state.sessions.size);
       return exchange.respond(
         200,
-        keepAliveView(session, node.staleView(), { ends, revision, configurationIndex }),
+        keepAliveView(session, view, { ends, revision, configurationIndex, keepAliveNodes }),
       );
     }
     case "seen-ahead":
