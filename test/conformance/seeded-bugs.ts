@@ -134,7 +134,7 @@ export const seededBugs: readonly SeededBug[] = [
   {
     name: "abandons a keepalive after 5 s",
     file: "session/keepalive.js",
-    change: ['perTryMs: "all"', "perTryMs: 5_000"],
+    change: ["leaseLeftMs: leftMs", "leaseLeftMs: Math.min(leftMs, 5_000)"],
     scenario: "a third of its TTL",
     failure: /a slow response counted as lost/,
     hangs: true,

@@ -7,13 +7,21 @@ import { deliveryOf, hasTermFailed, outcomeOf } from "../../../src/clients/types
 import { createClaims } from "../../../src/clients/typescript/protocol/claims.ts";
 import type { JobReport } from "../../../src/clients/typescript/protocol/job-reports.ts";
 import { Addresses } from "../../../src/clients/typescript/routing/addresses.ts";
-import { type Backoff, backoffMs, hedgeMs } from "../../../src/clients/typescript/routing/backoff.ts";
+import { type Backoff, backoffMs } from "../../../src/clients/typescript/routing/backoff.ts";
 import { findOtherCluster } from "../../../src/clients/typescript/routing/cluster-id-check.ts";
+import {
+  type CopyFailure,
+  hedgeMs,
+  nextCopy,
+  retryMs,
+} from "../../../src/clients/typescript/routing/copies.ts";
 import { RequestFailures } from "../../../src/clients/typescript/routing/request-failures.ts";
 import { redirectsMax } from "../../../src/clients/typescript/routing/request-route.ts";
 import { defaultTimeoutMs } from "../../../src/clients/typescript/routing/requests.ts";
+import { Rotation, type Tries } from "../../../src/clients/typescript/routing/rotation.ts";
 import { Survey } from "../../../src/clients/typescript/routing/survey.ts";
 import type { ApiRequest } from "../../../src/clients/typescript/routing/try.ts";
+import { explainLapse, type Lapse } from "../../../src/clients/typescript/session/lapse.ts";
 import {
   beginLease,
   claimStatusOf,
@@ -34,6 +42,7 @@ import {
   beginElapsed,
   type ClockSample,
 } from "../../../src/clients/typescript/transport/elapsed.ts";
+import { handshakeStalledMs } from "../../../src/clients/typescript/transport/handshakes.ts";
 import { machineHost } from "../../../src/clients/typescript/transport/host.ts";
 import { NotRecordedError } from "../../../src/clients/typescript/values/errors.ts";
 import { root } from "../../support/root.ts";
@@ -59,6 +68,14 @@ interface GivenGrant extends Pick<LeaseGrant, "leaseMs" | "renewAfterMs" | "revo
   readonly receivedAtMs: number;
 }
 
+interface RotationStep extends Tries {
+  do: "pick" | "grow" | "renewed" | "responded" | "failed";
+  address: string;
+  node: string;
+  nowMs: number;
+  keepAliveNodes?: number;
+}
+
 interface GivenWork {
   readonly work: string;
   readonly loss?: string;
@@ -81,8 +98,26 @@ const rules: Readonly<Record<string, (given: never) => object>> = {
     failures.add(origin, result.failure, { isCutShort: false, isFallingBack: false, hasResponded: false });
     return { isPermanent: failures.haveAllFailedPermanently([origin]) };
   },
-  "retries/hedge": (given: { leftMs: number }) => ({ pauseMs: hedgeMs(given.leftMs) }),
   "retries/limits": () => ({ timeoutMs: defaultTimeoutMs, redirectsMax }),
+
+  "keepalives/rotation"({ candidates, steps }: { candidates: string[]; steps: RotationStep[] }) {
+    const [rotation, chosen, closed] = [new Rotation(), [] as (string | null)[], [] as string[]];
+    for (const step of steps)
+      if (step.do === "pick") chosen.push(rotation.pick(candidates, step));
+      else if (step.do === "grow") chosen.push(rotation.grow(candidates, step.nowMs) ?? null);
+      else if (step.do === "renewed")
+        closed.push(...rotation.recordRenewal(step.address, step.node, step.keepAliveNodes));
+      else rotation.recordFailure(step.address, step.do, step.nowMs);
+    return { chosen, closed: closed.sort() };
+  },
+  "keepalives/hedge": (given: { leftMs: number }) => ({ pauseMs: hedgeMs(given.leftMs) }),
+  "keepalives/copies": (given: { pendingMs: number[]; silentMs?: number }) =>
+    nextCopy(given.pendingMs, given.silentMs),
+  "keepalives/retry": (given: CopyFailure) => ({ pauseMs: retryMs(given) }),
+  "keepalives/handshake": (given: { isReplacement?: boolean; leaseLeftMs?: number }) => ({
+    stalledMs: handshakeStalledMs(given.isReplacement === true, given.leaseLeftMs),
+  }),
+  "keepalives/lapse": (given: Lapse) => ({ text: explainLapse(given) }),
 
   "leases/lease"({ grants, nowMs }: { grants: [GivenGrant, ...GivenGrant[]]; nowMs: number }) {
     const lease = stepLease(leaseAfter(...grants), { kind: "checked", nowMs });

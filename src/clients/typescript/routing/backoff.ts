@@ -1,4 +1,4 @@
-/** How long a request pauses before a retry or a duplicate. Pure. See test/conformance/rules/retries.json. */
+/** How long a request pauses before a retry. Pure. See test/conformance/rules/retries.json. */
 
 export interface Backoff {
   /** The number of the request's earlier pauses. */
@@ -11,9 +11,4 @@ export interface Backoff {
 /** Returns the pause after a failure, without jitter. */
 export function backoffMs({ pauses, ceilingMs = 500, retryAfterMs }: Backoff): number {
   return retryAfterMs === undefined ? Math.min(25 * 2 ** pauses, ceilingMs) : Math.min(retryAfterMs, 2_000);
-}
-
-/** Returns the time until the next duplicate of a keepalive. */
-export function hedgeMs(leftMs: number): number {
-  return Math.max(500, leftMs / 3);
 }

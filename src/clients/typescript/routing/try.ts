@@ -25,13 +25,10 @@ export interface ApiRequest {
   readonly queued?: (() => void) | undefined;
   /** Overrides the client's timeout. */
   readonly timeoutMs?: number;
-  /** Per-try timeout. With `all`, a try may use the request's whole timeout. */
-  readonly perTryMs?: number | "all";
-  /**
-   * Set for a duplicate of a request that is still in flight. The nth duplicate starts at the nth next node,
-   * uses a connection of its own, and asks a follower to proxy it.
-   */
-  readonly hedge?: number;
+  /** Per-try timeout. */
+  readonly perTryMs?: number;
+  /** Set for a keepalive: the time that its lease had left when it was first sent. */
+  readonly leaseLeftMs?: number;
   readonly signal?: AbortSignal | undefined;
   /** True if the request must be served by the addressed node rather than by the leader. */
   readonly isDirect?: boolean;
@@ -52,11 +49,6 @@ export type SendRequest = (request: ApiRequest) => Promise<ApiResponse>;
 
 /** A try that takes longer than this counts as slow, and the client starts checking for a failover. */
 const slowMs = 250;
-/**
- * Keepalives have a higher threshold for counting as slow, because the leader delays them by up to 250 ms.
- * Otherwise every idle holder would start polling for a failover.
- */
-const slowKeepAliveMs = 1_000;
 
 export interface TryLimits {
   readonly timeoutMs: number;
@@ -82,7 +74,7 @@ export async function tryNode(
   request: ApiRequest,
   { timeoutMs, onQueued, slow, started, cluster, passOn = false }: TryLimits,
 ): Promise<TryResult> {
-  const { signal, pollMs, body } = request;
+  const { signal, pollMs, body, leaseLeftMs } = request;
   const ending: Ending = {};
   const abort = (): void => ending.end?.();
   let isLate = false;
@@ -94,7 +86,7 @@ export async function tryNode(
     abort();
   };
   // Start the timeout timer only after the try has become slow, because most tries finish sooner.
-  const slowAfterMs = Math.min(timeoutMs, request.perTryMs === "all" ? slowKeepAliveMs : slowMs);
+  const slowAfterMs = Math.min(timeoutMs, slowMs);
   let isSlow = false;
   let stopWatching: (() => void) | undefined;
   let cancelTimer = host.after(slowAfterMs, () => {
@@ -112,8 +104,8 @@ export async function tryNode(
     method: request.method,
     base: origin,
     ending,
-    ...((request.isDirect === true || request.hedge !== undefined) && { isDirect: true }),
-    ...(request.perTryMs === "all" && { isPatient: true }),
+    ...(request.isDirect === true && { isDirect: true }),
+    ...(leaseLeftMs !== undefined && { leaseLeftMs }),
     headers: headersOf(request, passOn, cluster?.id),
     ...(body === undefined ? undefined : { body: JSON.stringify(body) }),
     ...(pollMs === undefined
@@ -133,6 +125,8 @@ export async function tryNode(
     return result.kind === "response" ? result : undecided(result);
   } catch (error) {
     signal?.throwIfAborted();
+    // The idle connections may be dead too, and trying them one by one would take a timeout each.
+    if (isLate) host.discardSilent?.(origin, timeoutMs);
     return undecided({ kind: "failure", failure: failureFromError(origin, error as HttpFailure, isLate) });
   } finally {
     hasEnded = true;

@@ -15,7 +15,7 @@ export interface ElapsedClock {
    * Calls `wake` shortly after a time jump, such as a suspend. Timers do not count the skipped time, so a
    * deadline may have passed even though no timer is due. Returns an unsubscribe function.
    */
-  watch(wake: () => void): () => void;
+  watch(wake: (jumpedMs: number) => void): () => void;
   /** Stops sampling. Idempotent. */
   stop(): void;
 }
@@ -27,7 +27,7 @@ const jumpMsMin = 250;
 export function createElapsedClock(host: ClientHost = machineHost): ElapsedClock {
   let elapsed = beginElapsed(host.readClocks());
   let sampledMs = 0;
-  const watching = new Set<() => void>();
+  const watching = new Set<(jumpedMs: number) => void>();
   const now = (): number => {
     elapsed = advanceElapsed(elapsed, host.readClocks());
     return elapsed.elapsedMs;
@@ -35,7 +35,7 @@ export function createElapsedClock(host: ClientHost = machineHost): ElapsedClock
   const stop = sampleRegularly(host, () => {
     const passedMs = now() - sampledMs;
     sampledMs += passedMs;
-    if (passedMs > sampleEveryMs + jumpMsMin) for (const wake of watching) wake();
+    if (passedMs > sampleEveryMs + jumpMsMin) for (const wake of watching) wake(passedMs - sampleEveryMs);
   });
   return {
     host,

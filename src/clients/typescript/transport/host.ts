@@ -6,7 +6,7 @@ import { randomBytes } from "node:crypto";
 import type { TokenSource } from "./credentials.ts";
 import type { ClockSample } from "./elapsed.ts";
 import { readHostClocks } from "./host-clock.ts";
-import { exchange } from "./http.ts";
+import { closeIdle, exchange } from "./http.ts";
 import type { ClientHttpRequest, ClientHttpResponse } from "./http-types.ts";
 import { clearInterval, clearTimeout, setInterval, setTimeout } from "./timers.ts";
 
@@ -35,6 +35,10 @@ export interface ClientHost {
    * indefinitely. Default: false.
    */
   holdsRequests?(): boolean;
+  /** After a timeout, stops using a node's connections that are idle or have been silent for `silentMs`. */
+  discardSilent?(origin: string, silentMs: number): void;
+  /** Closes the connections that keepalives have left open to a node. */
+  closeKeepAlives?(origin: string): void;
   /** Closes any connections that the host keeps open. */
   close?(): void;
   /**
@@ -98,10 +102,20 @@ export const machineHost: ClientHost = {
     return () => clearInterval(timer);
   },
   exchange,
+  discardSilent: (origin) => closeIdle(origin),
+  closeKeepAlives: closeIdle,
 };
 
 /** Returns a `ClientHost` backed by the real machine, configured with a CA and a token. */
 export function hostTrusting({ ca, token }: Pick<ClientHost, "ca" | "token">): ClientHost {
   if (ca === undefined && token === undefined) return machineHost;
-  return { ...machineHost, ca, token, exchange: (url, request) => exchange(url, { ...request, ca, token }) };
+  const close = (origin: string): void => closeIdle(origin, ca);
+  return {
+    ...machineHost,
+    ca,
+    token,
+    discardSilent: close,
+    closeKeepAlives: close,
+    exchange: (url, request) => exchange(url, { ...request, ca, token }),
+  };
 }

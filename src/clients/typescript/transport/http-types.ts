@@ -8,8 +8,8 @@ export interface ClientHttpRequest {
   readonly base?: string;
   /** If true, no token is sent. */
   readonly isAnonymous?: boolean;
-  /** If true, a missed ping does not end the request, because its sender also tries other routes. */
-  readonly isPatient?: boolean;
+  /** Set for a keepalive: the time that its lease had left when it was first sent. */
+  readonly leaseLeftMs?: number;
   /** Default: `GET`. */
   readonly method?: string;
   readonly headers?: Readonly<Record<string, string>>;

@@ -1,0 +1,40 @@
+/** When a keepalive is duplicated, replaced or retried. Pure. See test/conformance/rules/keepalives.json. */
+import { backoffMs } from "./backoff.ts";
+
+const copiesMax = 3;
+/** Longer than a node holds a keepalive during an election. */
+const stalledMs = 2_000;
+
+/** Returns the time until `nextCopy` applies. */
+export function hedgeMs(leftMs: number): number {
+  return Math.max(250, leftMs / 3);
+}
+
+export type CopyAction =
+  | { readonly action: "add" | "wait" }
+  | { readonly action: "replace"; readonly copy: number };
+
+/**
+ * `pendingMs` is the age of each copy's current try, or 0 between tries. `silentMs` is the time since any of them
+ * got a response, and undefined if none has.
+ */
+export function nextCopy(pendingMs: readonly number[], silentMs = Infinity): CopyAction {
+  if (pendingMs.length < copiesMax) return { action: "add" };
+  // The oldest try is never replaced, because a slow response is not a lost one.
+  const [, [copy, ageMs] = [0, 0]] = [...pendingMs.entries()].sort(([, a], [, b]) => b - a);
+  const isStalled = ageMs > 0 && Math.max(ageMs, silentMs) >= stalledMs;
+  return isStalled ? { action: "replace", copy } : { action: "wait" };
+}
+
+export interface CopyFailure {
+  /** The number of this copy's earlier pauses. */
+  readonly pauses: number;
+  /** True if the keepalive has not yet been sent to every candidate. */
+  readonly hasUntried?: boolean;
+  readonly retryAfterMs?: number | undefined;
+}
+
+/** Returns the pause before a copy's next try. */
+export function retryMs({ pauses, hasUntried, retryAfterMs }: CopyFailure): number {
+  return hasUntried && retryAfterMs === undefined ? 0 : backoffMs({ pauses, ceilingMs: 200, retryAfterMs });
+}

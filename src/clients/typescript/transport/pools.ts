@@ -1,0 +1,57 @@
+/**
+ * The HTTP connections to each node. Each in-flight request has its own connection. Idle connections are kept for
+ * a minute, or for the server's keep-alive timeout, and do not keep the process alive.
+ */
+import { Agent, request } from "node:http";
+import type { Socket } from "node:net";
+import { type Handshakes, handshakesWith } from "./handshakes.ts";
+import { lookup } from "./lookup.ts";
+
+export interface Pool {
+  readonly request: typeof request;
+  readonly agent: Agent;
+  /** Undefined without TLS. */
+  readonly handshakes?: Handshakes;
+}
+
+const agentOptions = { keepAlive: true, timeout: 60_000, lookup };
+const pools = new Map<string, Pool>();
+
+function keyOf(url: string, ca = ""): string {
+  return `${new URL(url).origin} ${ca}`;
+}
+
+export function plainPool(url: string): Pool {
+  const key = keyOf(url);
+  const pool = pools.get(key) ?? { request, agent: new Agent(agentOptions) };
+  pools.set(key, pool);
+  return pool;
+}
+
+/**
+ * Loads `node:https` lazily. TLS session resumption is disabled, because a resumed session gives weaker
+ * authentication (docs/operations/security.md).
+ */
+export async function securedPool(url: string, ca: string | undefined): Promise<Pool> {
+  const key = keyOf(url, ca);
+  return pools.get(key) ?? import("node:https").then((https) => pools.get(key) ?? create(https));
+
+  function create(https: Pick<typeof import("node:https"), "Agent" | "request">): Pool {
+    const agent = new https.Agent({ ...agentOptions, ...(ca ? { ca } : {}), maxCachedSessions: 0 });
+    const pool = { request: https.request, agent, handshakes: handshakesWith(url, ca) };
+    agent.on("free", () => idleConnections(pool).length > 0 && pool.handshakes.offerIdle());
+    pools.set(key, pool);
+    return pool;
+  }
+}
+
+export function idleConnections({ agent }: Pool): readonly Socket[] {
+  return Object.values(agent.freeSockets).flatMap((sockets = []) =>
+    sockets.filter(({ destroyed }) => !destroyed),
+  );
+}
+
+export function closeIdleConnections(url: string, ca: string | undefined): void {
+  const pool = pools.get(keyOf(url, ca));
+  if (pool !== undefined) for (const socket of idleConnections(pool)) socket.destroy();
+}
