@@ -56,9 +56,11 @@ export interface Scope {
    * of IDs. Must also be false if a target configuration lists specific members.
    */
   readonly isSymmetric: boolean;
+  /** If true, the check of the tie-break (`ties.ts`) replaces the recovery check. */
+  readonly checksTies: boolean;
 }
 
-const starts = ["members", "joiners", "wishes", "logs", "compacted", "led", "symmetry"] as const;
+const starts = ["members", "joiners", "wishes", "logs", "compacted", "led", "symmetry", "ties"] as const;
 
 /** Parses a scope. Throws on an unknown parameter. */
 export function scopeOf(text: string): Scope {
@@ -74,7 +76,8 @@ export function scopeOf(text: string): Scope {
   const joiners = numberOf("joiners");
   const ids = Array.from({ length: members + joiners }, (_, i) => `n${i + 1}`);
   const without = ids.map((removed) => ids.filter((id) => id !== removed).join("+")).join();
-  const idsMatter = budget.hints + budget.changes + joiners > 0;
+  const checksTies = numberOf("ties") === 1;
+  const idsMatter = budget.hints + budget.changes + joiners > 0 || checksTies;
   return {
     budget,
     isDiskSlow: !given.has("slow"),
@@ -83,6 +86,7 @@ export function scopeOf(text: string): Scope {
     targetConfigurations: (given.get("wishes") ?? without).split(",").map((list) => list.split("+")),
     logs: ids.map((_, i) => (given.get("logs")?.split("/")[i] ?? "").split(".").filter(Boolean).map(Number)),
     compacted: numberOf("compacted"),
+    checksTies,
     isLed: numberOf("led") === 1,
     isSymmetric: numberOf("symmetry", idsMatter ? 0 : 1) === 1,
   };

@@ -19,6 +19,10 @@ export const defaultScopes: readonly string[] = [
   "timeouts=3 slow=0",
   // IDs break the tie between pre-candidates only without symmetry.
   "timeouts=2 losses=1 slow=0 symmetry=0",
+  "ties timeouts=1 slow=0 logs=1/1.1/1.1",
+  "ties led hints=1 slow=0",
+  "ties led changes=1 slow=0 wishes=n2+n3",
+  "ties logs=1/1/1.1",
   "timeouts=2 batches=2 slow=0",
   "timeouts=2 overtakes=2 slow=0",
   "timeouts=1 proposals=1 heartbeats=2 losses=2 slow=0",
@@ -214,6 +218,27 @@ export const seededRaftBugs: readonly SeededRaftBug[] = [
     file: "src/core/raft/election.ts",
     changes: [["if (response.term > state.currentTerm)", "if (response.term < 0)"]],
     scope: "logs=1.1/1/1 timeouts=2 slow=0",
+    isStuck: true,
+  },
+  {
+    name: "keeps yielding to a rival that cannot win",
+    file: "src/core/raft/tie-break.ts",
+    changes: [["if (state.hasWithdrawn && state.campaignHint === undefined) return false;", ""]],
+    scope: "ties led changes=1 slow=0 wishes=n2+n3",
+    isStuck: true,
+  },
+  {
+    name: "does not withdraw for a fitter rival",
+    file: "src/core/raft/tie-break.ts",
+    changes: [[": other < own;", ": false;"]],
+    scope: "ties led hints=1 slow=0",
+    isStuck: true,
+  },
+  {
+    name: "does not withdraw for a newer log",
+    file: "src/core/raft/tie-break.ts",
+    changes: [["lastIndex(log)) return true;", "lastIndex(log)) return false;"]],
+    scope: "ties logs=1/1/1.1",
     isStuck: true,
   },
 ];

@@ -5,6 +5,7 @@
 import { Cluster, type Row } from "./cluster.ts";
 import { whyNotRecovered } from "./recovery.ts";
 import type { Scope } from "./scope.ts";
+import { whyTieNotBroken } from "./ties.ts";
 
 export interface ExplorationResult {
   readonly states: number;
@@ -124,7 +125,7 @@ export function search(
       return { ...found, fault: { what: firstViolation, way: traceTo(cluster, rows, first, at, true) } };
     if (at !== nextRecovery) continue;
     nextRecovery += 1 + Math.floor(at / recoveries);
-    const stuck = whyNotRecovered(cluster, row);
+    const stuck = scope.checksTies ? whyTieNotBroken(cluster, row) : whyNotRecovered(cluster, row);
     if (stuck !== undefined)
       return { ...found, fault: { what: stuck, way: traceTo(cluster, rows, first, at, false) } };
   }
