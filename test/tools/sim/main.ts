@@ -8,6 +8,7 @@ import { availableParallelism } from "node:os";
 import { parseArgs } from "node:util";
 import { isMainThread, parentPort, Worker, workerData } from "node:worker_threads";
 import { present } from "../../../src/base/assert.ts";
+import { runSeed, type SeedResult } from "./components.ts";
 import { changingPlanOf, type Plan, planOf } from "./plan.ts";
 import { shrink } from "./shrink.ts";
 import {
@@ -20,7 +21,6 @@ import {
   reconfigurationEvents,
   type Totals,
 } from "./totals.ts";
-import { type RunResult, run } from "./world.ts";
 
 interface Share {
   readonly from: number;
@@ -99,7 +99,7 @@ async function main(): Promise<number> {
 }
 
 async function showOne(seed: number, plan: Partial<Plan>, isTraced: boolean): Promise<number> {
-  const result = await run(seed, { keepLines: isTraced, plan });
+  const result = await runSeed(seed, { keepLines: isTraced, plan });
   if (isTraced) {
     process.stdout.write(`plan ${JSON.stringify({ ...planOf(seed), ...plan })}\n`);
     for (const line of result.lines) process.stdout.write(`${line}\n`);
@@ -108,7 +108,7 @@ async function showOne(seed: number, plan: Partial<Plan>, isTraced: boolean): Pr
   return result.violation === undefined ? 0 : 1;
 }
 
-function summary({ seed, traceHash, events, operations, unknown, violation }: RunResult): string {
+function summary({ seed, traceHash, events, operations, unknown, violation }: SeedResult): string {
   const verdict = violation === undefined ? "ok" : violation.message;
   return `seed ${seed} hash ${traceHash.toString(16)} events ${events} operations ${operations} unknown ${unknown}: ${verdict}`;
 }
@@ -121,7 +121,7 @@ async function showFirst(
   untilMs: number | undefined,
 ): Promise<number> {
   for (let seed = from; seed < from + count; seed++) {
-    const { violation, isBrokenOff, simulatedMs } = await run(seed, {
+    const { violation, isBrokenOff, simulatedMs } = await runSeed(seed, {
       plan: forced(overrides, seed),
       untilMs,
     });
@@ -150,7 +150,7 @@ async function work({ from, count, step, overrides, untilMs = Infinity }: Share)
   for (let seed = from; seed < from + count && Date.now() < untilMs; seed += step) {
     post({ kind: "begins", seed });
     const totals = noTotals();
-    addRun(totals, await run(seed, { plan: forced(overrides, seed) }));
+    addRun(totals, await runSeed(seed, { plan: forced(overrides, seed) }));
     post({ kind: "ran", totals });
   }
 }

@@ -7,6 +7,8 @@ import { createPrng, type Prng } from "../../../src/base/prng.ts";
 
 /** Plain data, so that the command line can override fields and the shrinker can reduce them. */
 export interface Plan {
+  /** Runs only this component (`components.ts`), instead of a cluster. */
+  readonly component?: "proxy-link" | "elections";
   /** The number of initial members. */
   readonly members: number;
   /** The number of extra nodes that wait to be added by a membership change. */

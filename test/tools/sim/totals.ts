@@ -2,8 +2,10 @@
  * Aggregates the results of many runs and checks their coverage, because a run without faults proves nothing.
  * The minimums defined here are enforced by `main.ts`.
  */
+
+import type { SeedResult } from "./components.ts";
 import { faultKinds } from "./plan.ts";
-import type { RunResult, Traffic } from "./world.ts";
+import type { Traffic } from "./world.ts";
 
 export interface Totals {
   seeds: number;
@@ -36,7 +38,7 @@ export function noTotals(): Totals {
   };
 }
 
-export function addRun(totals: Totals, result: RunResult): void {
+export function addRun(totals: Totals, result: SeedResult): void {
   const { seed, violation } = result;
   add(totals, {
     ...result,

@@ -876,7 +876,7 @@ function plus(a: Traffic, b: Traffic): Traffic {
   return { operations: a.operations + b.operations, ms: a.ms + b.ms };
 }
 
-function asViolation(error: unknown): Violation {
+export function asViolation(error: unknown): Violation {
   if (error instanceof Violation) return error;
   const text = error instanceof Error ? (error.stack ?? error.message) : String(error);
   return new Violation("no-crash", text);
