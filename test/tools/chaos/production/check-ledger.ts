@@ -50,7 +50,9 @@ export function findLosses(ledger: Ledger): readonly string[] {
     const loss = [...signals, ...(result?.code === "lock-lost" ? [result] : [])].find(
       ({ line, ms }) => line < (expectedFrom?.line ?? Infinity) && !ledger.allows("losses", ms),
     );
-    return loss === undefined || ending === "hang" ? [] : `${ledger.describe(task, loss)}: ${result?.detail}`;
+    return loss === undefined || ending === "hang"
+      ? []
+      : `${ledger.describe(task, loss)}: ${loss.detail || result?.detail}`;
   });
 }
 

@@ -65,7 +65,7 @@ export interface Hold {
   readonly fence: number;
   readonly begin: Point;
   /** The state is `finished`, `failed` or `signaled`. */
-  end?: Point & { readonly state: string };
+  end?: Point & { readonly state: string; readonly detail: string };
 }
 
 export interface Period {
@@ -103,7 +103,7 @@ export class Ledger {
     } else if (verb === "end") {
       // A shell that is signaled as it starts has begun nothing.
       const hold = task.holds.at(-1);
-      if (hold !== undefined) hold.end ??= { ...at, state: value };
+      if (hold !== undefined) hold.end ??= { ...at, state: value, detail: detail.join(" ") };
     } else if (verb === "result") task.result = { ...at, code: value, detail: detail.join(" ") };
     else throw new Error(`invalid ledger line: ${line}`);
   }

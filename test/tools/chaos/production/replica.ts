@@ -1,6 +1,7 @@
 /** One replica of an application: a process that deploys and crashes replace, and that is sent tasks. */
 import { present } from "../../../../src/base/assert.ts";
 import { find } from "../../../interop/programs.ts";
+import { onOwnHost } from "./cpu-shares.ts";
 import type { Task, TaskSpec } from "./ledger.ts";
 import type { LedgerFile } from "./ledger-file.ts";
 import { applications, type Installation, type Language } from "./releases.ts";
@@ -52,8 +53,7 @@ export class Replica {
     const isPrevious = installation === site.previous;
     const { command, environment, token } = this.#setUp(installation, isPrevious);
     file.write({ kind: "started", id, replica: this.name, token, isPrevious });
-    // Real nodes have their own CPUs. Without this, a deploy starves all three, which no event allows for.
-    const started = site.workspace.start(this.name, ["nice", "-n", "5", ...command], {
+    const started = site.workspace.start(this.name, onOwnHost(command), {
       cwd: installation.directory,
       environment,
       stdout: file.descriptor,

@@ -12,6 +12,7 @@ import { freePorts } from "../../../support/ports.ts";
 import { type DiskCapabilities, probeDisks } from "../disks.ts";
 import { type Member, Members } from "../members.ts";
 import type { Timeline } from "../timeline.ts";
+import { onOwnHost } from "./cpu-shares.ts";
 import { Issuer } from "./issuer.ts";
 import { semaphoreCapacity } from "./ledger.ts";
 import { type FiringAlerts, startPrometheus } from "./prometheus.ts";
@@ -68,8 +69,14 @@ export async function startSite(options: SiteOptions): Promise<Site> {
   const addresses = members.all.map(({ id }) => members.network.clientAddress(id));
   const admin: Site["admin"] = async (...args) => {
     const env = environmentWith(credentials({ workspace, addresses }, "tls/admin.token"));
-    const command = [candidate.server.program, ...args, "--timeout", "1m"];
-    return (await promisify(execFile)(process.execPath, command, { env })).stdout;
+    const [file = "", ...rest] = onOwnHost([
+      process.execPath,
+      candidate.server.program,
+      ...args,
+      "--timeout",
+      "1m",
+    ]);
+    return (await promisify(execFile)(file, rest, { env })).stdout;
   };
   const createToken = (name: string, ...grants: readonly string[]): Promise<string> =>
     admin("token", "set", name, ...grants, "--to", workspace.path(`${name}.token`));
@@ -129,7 +136,9 @@ export async function deployBridge(site: Site, address: string, { server }: Inst
   const command = [process.execPath, server.program, "bridge", "zookeeper", address];
   site.bridges.set(
     address,
-    site.workspace.start("bridges", command, { environment: credentials(site, "zookeeper.token") }),
+    site.workspace.start("bridges", onOwnHost(command), {
+      environment: credentials(site, "zookeeper.token"),
+    }),
   );
 }
 
@@ -142,6 +151,7 @@ function startNginx(workspace: Workspace, address: string, upstreams: readonly s
       "listen 7400;",
       `listen ${address} ssl; ssl_protocols TLSv1.3; ssl_certificate ${pem}; ssl_certificate_key ${pem};`,
     )
+    .replace("proxy_connect_timeout 1s", "proxy_connect_timeout 3s")
     .replace("proxy_pass http:", "proxy_ssl_protocols TLSv1.3; proxy_pass https:");
   const paths = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"].map(
     (name) => `${name}_temp_path nginx;`,

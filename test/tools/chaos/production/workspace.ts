@@ -83,7 +83,7 @@ export class Workspace {
   }
 }
 
-/** A process group would need its own session, which Linux gives as much CPU time as a node. */
+/** The commands of `holdfast run` have process groups of their own. */
 function killTree(pid: number): void {
   process.kill(pid, "SIGSTOP");
   for (const each of processTreeOf(pid)) {

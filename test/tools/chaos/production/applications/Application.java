@@ -117,7 +117,7 @@ final class Application {
     String state = "failed";
     try {
       if (awaitSignal(hold)) {
-        state = "signaled";
+        state = "signaled " + hold.lost().exceptionally(canceled -> null).getNow(null);
         Thread.sleep(200);
         return;
       }

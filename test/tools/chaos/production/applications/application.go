@@ -29,7 +29,7 @@ func (t task) work(ctx context.Context, lock *holdfast.Lock) error {
 	defer func() { fmt.Println(t.id, "end", state) }()
 	select {
 	case <-ctx.Done():
-		state = "signaled"
+		state = fmt.Sprintf("signaled %q", context.Cause(ctx))
 		time.Sleep(200 * time.Millisecond)
 		return nil
 	case <-time.After(t.workMs * time.Millisecond):

@@ -14,7 +14,7 @@ function perform([id, form, name, key, workMs, maxHoldMs, ending]) {
     let state = "failed";
     try {
       if (await sleep(Number(workMs), false, { signal }).catch(() => true)) {
-        state = "signaled";
+        state = `signaled ${JSON.stringify(signal.reason?.message)}`;
         return await sleep(200);
       }
       if (form === "once") await client.withLock(`steps/${name}`, () => {});

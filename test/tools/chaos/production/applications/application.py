@@ -22,6 +22,14 @@ def record(line):
     os.write(1, f"{line}\n".encode())
 
 
+def loss_of(hold):
+    try:
+        hold.check()
+    except HoldfastError as error:
+        return str(error)
+    return ""
+
+
 def perform(line):
     task, form, name, key, work_ms, max_hold_ms, ending = line.split()
 
@@ -30,7 +38,7 @@ def perform(line):
         state = "failed"
         try:
             if hold.lost.wait(int(work_ms) / 1000):
-                state = "signaled"
+                state = f"signaled {loss_of(hold)!r}"
                 time.sleep(0.2)
                 return
             if form == "once":

@@ -36,7 +36,7 @@ createInterface({ input: process.stdin }).on("line", (line) => {
   child.on("close", (code, signal) => {
     campaigns.delete(child);
     console.log(
-      `${id} result ${results[code ?? signal] ?? code ?? signal} ${JSON.stringify(stderr.slice(-400))}`,
+      `${id} result ${results[code ?? signal] ?? code ?? signal} ${JSON.stringify(/.*last renewed.*/.exec(stderr)?.[0] ?? stderr.slice(-400))}`,
     );
   });
 });

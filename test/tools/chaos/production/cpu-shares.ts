@@ -1,0 +1,14 @@
+/**
+ * Divides the CPUs between the simulated hosts. Linux's autogroup scheduling gives each session an equal share,
+ * however many threads it has. The controller's session carries all network traffic, so nothing busy may run in it:
+ * a pause there is a partition of the whole cluster, which no event allows for.
+ */
+
+/**
+ * Returns a command that runs with a third of a node's share. A process that starts then delays neither the nodes
+ * nor the applications on other hosts for long. `nice` does the same where there are no autogroups.
+ */
+export function onOwnHost(command: readonly string[]): readonly string[] {
+  const script = '{ echo 5 > /proc/self/autogroup; } 2> /dev/null; exec nice -n 5 "$@"';
+  return ["setsid", "sh", "-c", script, "sh", ...command];
+}
