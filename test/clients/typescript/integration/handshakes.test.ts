@@ -1,0 +1,72 @@
+import { once } from "node:events";
+import { createServer as createHttpsServer } from "node:https";
+import { type AddressInfo, createServer, type Socket } from "node:net";
+import { expect, it, onTestFinished } from "vitest";
+import { tryNode } from "../../../../src/clients/typescript/routing/try.ts";
+import { createConnectedHost } from "../../../../src/clients/typescript/transport/connection.ts";
+import { authority, issued } from "../../../support/certificates.ts";
+import { until } from "../../../support/wait.ts";
+
+/** A server that begins a connection's handshake only on `admit`, and never responds to `/hang`. */
+async function start() {
+  const { certificate: cert, key } = issued("n1");
+  const [sockets, paths] = [[] as Socket[], [] as unknown[]];
+  const https = createHttpsServer({ cert, key }, ({ url }, response) => {
+    paths.push(url);
+    if (url !== "/hang") response.end();
+  });
+  const server = createServer({ pauseOnConnect: true }, (socket) =>
+    sockets.push(socket.on("error", () => {})),
+  );
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  const host = createConnectedHost(undefined, { ca: authority.certificate });
+  onTestFinished(() => {
+    host.close?.();
+    for (const socket of sockets) socket.destroy();
+    server.close();
+  });
+  const origin = `https://127.0.0.1:${(server.address() as AddressInfo).port}`;
+  const get = (path: string, more = {}) =>
+    host.exchange(origin + path, { isDirect: true, ...more }).then(({ status }) => status, String);
+  const admit = async (index: number) => {
+    await until(() => sockets.length > index);
+    https.emit("connection", sockets[index]);
+  };
+  return { sockets, paths, host, origin, get, admit };
+}
+
+it("waiting requests take an idle connection instead of starting more handshakes, keepalives first", async () => {
+  const { sockets, paths, get, admit } = await start();
+  void get("/first");
+  await until(() => sockets.length === 1);
+  const others = Array.from({ length: 10 }, () => get("/other"));
+  // The first of these gets the second handshake, which never completes.
+  for (const path of ["/stuck", "/keepalive"]) void get(path, { leaseLeftMs: 60_000 });
+
+  await admit(0);
+  await Promise.all(others);
+
+  expect(paths.slice(0, 3)).toEqual(["/first", "/keepalive", "/other"]);
+  expect(sockets.length).toBeLessThanOrEqual(2);
+});
+
+it.each([true, false])("a keepalive replaces a stalled handshake (of HTTP: %s)", async (isDirect) => {
+  const { sockets, get, admit } = await start();
+  const stalled = get("/", { isDirect });
+  await until(() => sockets.length === 1);
+
+  const keepAlive = get("/", { leaseLeftMs: 150 });
+  await admit(1);
+
+  expect([await stalled, await keepAlive]).toEqual([expect.stringContaining("connection"), 200]);
+});
+
+it("a timeout closes the node's idle connections", async () => {
+  const { sockets, host, origin, get, admit } = await start();
+  await Promise.all([get("/"), get("/"), admit(0), admit(1)]);
+
+  await tryNode(host, origin, { method: "GET", path: "/hang", isDirect: true }, { timeoutMs: 20 });
+
+  await until(() => sockets.every(({ destroyed }) => destroyed));
+  expect(sockets).toHaveLength(2);
+});
