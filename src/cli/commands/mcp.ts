@@ -4,6 +4,7 @@
  */
 
 import { createHoldfast } from "../../clients/typescript/holdfast.ts";
+import { defaultRefusedRounds } from "../../clients/typescript/routing/index.ts";
 import { sleep } from "../../clients/typescript/transport/index.ts";
 import { defaultLabel } from "../../clients/typescript/values/index.ts";
 import { mustSucceed } from "../api-failure.ts";
@@ -32,7 +33,7 @@ const parentPollMs = 500;
 export async function mcp({ options, output }: Online<McpCommandOptions>): Promise<number> {
   const resolver = resolverOf(options);
   // This client only reads. An agent should learn of an outage within seconds, not wait it out.
-  const client = connect(options, undefined, { refusedRounds: 7 });
+  const client = connect(options, undefined, { refusedRounds: defaultRefusedRounds });
   const stop = watchForStop();
   let agents: Agents | undefined;
   const start = (clientName: string): Agents => {

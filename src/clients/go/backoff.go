@@ -18,6 +18,11 @@ func backoffPause(pauses int, ceiling time.Duration, failure response) time.Dura
 	return pause
 }
 
+// mayFailFast reports whether refused connections may end a request before its timeout. See outages.json.
+func mayFailFast(hasResponded, hasTimeout, hasListener bool) bool {
+	return !hasResponded && !hasTimeout && !hasListener
+}
+
 func backoffCeiling(elapsed time.Duration) time.Duration {
 	if elapsed < 5*time.Second { // An election is usually over by then.
 		return retryPause

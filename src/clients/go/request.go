@@ -287,7 +287,8 @@ func (n *nodes) isFutile(s *retries) bool {
 	n.mutex.Lock()
 	defer n.mutex.Unlock()
 	mayRecover := slices.ContainsFunc(n.known, func(origin string) bool { return !s.isPermanent[origin] })
-	return !n.hasResponded && (!mayRecover || !s.hasListener && !n.hasTimeout && time.Since(s.begun) > 2*time.Second)
+	isAbsent := mayFailFast(n.hasResponded, n.hasTimeout, s.hasListener) && time.Since(s.begun) > 2*time.Second
+	return isAbsent || !n.hasResponded && !mayRecover
 }
 
 func (s *retries) giveUp(ctx context.Context) error {

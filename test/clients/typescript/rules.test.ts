@@ -15,6 +15,7 @@ import {
   nextCopy,
   retryMs,
 } from "../../../src/clients/typescript/routing/copies.ts";
+import { mayFailFast, type OutageFacts } from "../../../src/clients/typescript/routing/fail-fast.ts";
 import { RequestFailures } from "../../../src/clients/typescript/routing/request-failures.ts";
 import { redirectsMax } from "../../../src/clients/typescript/routing/request-route.ts";
 import { defaultTimeoutMs } from "../../../src/clients/typescript/routing/requests.ts";
@@ -157,6 +158,8 @@ const rules: Readonly<Record<string, (given: never) => object>> = {
     const failure = await findOtherCluster(new Addresses({ ...machineHost, exchange }, options));
     return { isMixed: failure?.code === "two-clusters" };
   },
+
+  "outages/fail-fast": (given: OutageFacts) => ({ mayFailFast: mayFailFast(given) }),
 
   "outcomes/work"({ work, loss }: GivenWork) {
     const error = { threw: new Error(work), "not-recorded": new NotRecordedError("a", new Error(work)) }[

@@ -11,6 +11,11 @@ def backoff_seconds(pauses: int, retry_after_ms: float, ceiling: float = 0.4) ->
     return max(min(0.025 * (1 << min(pauses, 16)), ceiling), min(2, retry_after_ms / 1000))
 
 
+def may_fail_fast(has_responded: bool, has_timeout: bool, has_listener: bool) -> bool:
+    """Whether refused connections may end a request before its timeout. See outages.json."""
+    return not (has_responded or has_timeout or has_listener)
+
+
 def hedge_seconds(left: float) -> float:
     """Returns the time until the next duplicate of a keepalive."""
     return max(0.5, left / 3)

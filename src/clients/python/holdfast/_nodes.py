@@ -16,7 +16,7 @@ import time
 import urllib.parse
 from typing import Any, Callable, Iterable
 
-from ._backoff import DEFAULT_TIMEOUT_SECONDS, REDIRECTS_MAX, backoff_seconds
+from ._backoff import DEFAULT_TIMEOUT_SECONDS, REDIRECTS_MAX, backoff_seconds, may_fail_fast
 from ._classify import Reply, Unusable, Verdict
 from ._concurrency import start_thread, submitted_at
 from ._credentials import Credentials
@@ -194,7 +194,8 @@ class Nodes:
                 return rejection.status, rejection.body
             # Before any node has ever responded, a failure is more likely a mistake than an outage.
             is_new = not self._has_responded
-            if is_all_refused and (is_late or (is_new and not self._uses_full_timeout and now - started > 2)):
+            is_absent = may_fail_fast(self._has_responded, self._uses_full_timeout, not is_all_refused)
+            if (is_all_refused and is_late) or (is_absent and now - started > 2):
                 remedy = "Start a cluster with `holdfast dev`, or list its nodes in HOLDFAST_ENDPOINTS"
                 text = f"no node is responding ({reason}); tried: {', '.join(known)}. {remedy}"
                 raise HoldfastError("unavailable", text)

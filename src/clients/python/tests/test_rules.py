@@ -6,7 +6,13 @@ from pathlib import Path
 import pytest
 
 from holdfast import NotRecorded
-from holdfast._backoff import DEFAULT_TIMEOUT_SECONDS, REDIRECTS_MAX, backoff_seconds, hedge_seconds
+from holdfast._backoff import (
+    DEFAULT_TIMEOUT_SECONDS,
+    REDIRECTS_MAX,
+    backoff_seconds,
+    hedge_seconds,
+    may_fail_fast,
+)
 from holdfast._claims import Claim
 from holdfast._classify import classify
 from holdfast._clock import advance
@@ -128,6 +134,12 @@ def run_adoption(given):
 def run_mixed(given):
     ids = {str(index): reported for index, reported in enumerate(given["clusterIds"]) if reported}
     return {"isMixed": describe_mismatch(ids) is not None}
+
+
+@rule("outages/fail-fast")
+def run_fail_fast(given):
+    flags = [given.get(key, False) for key in ("hasResponded", "hasTimeout", "hasListener")]
+    return {"mayFailFast": may_fail_fast(*flags)}
 
 
 @rule("outcomes/work")

@@ -10,6 +10,11 @@ final class Backoff {
     return Math.max(Math.min(25L << Math.min(pauses, 16), ceilingMs), requestedMs);
   }
 
+  /** Returns true if refused connections may end a request before its timeout. See outages.json. */
+  static boolean mayFailFast(boolean hasResponded, boolean hasTimeout, boolean hasListener) {
+    return !hasResponded && !hasTimeout && !hasListener;
+  }
+
   /** An election is usually over within five seconds. */
   static long ceilingMs(long elapsedMs) {
     return elapsedMs < 5_000 ? 200 : 1_000;

@@ -201,8 +201,9 @@ final class Call {
    * for two seconds and the application has set no timeout.
    */
   private boolean isFutile() {
-    boolean isAbsent = !hasListener && !cluster.hasOwnTimeout && Clock.now() - begun > 2_000;
-    return !nodes.hasResponded && (isAbsent || permanentlyFailed.containsAll(nodes.known));
+    boolean isAbsent =
+        Backoff.mayFailFast(nodes.hasResponded, cluster.hasOwnTimeout, hasListener) && Clock.now() - begun > 2_000;
+    return isAbsent || (!nodes.hasResponded && permanentlyFailed.containsAll(nodes.known));
   }
 
   private void handleTimeout() {

@@ -33,6 +33,7 @@ public final class RulesTest {
       rule("leases/clock", RulesTest::clock),
       rule("clusters/adoption", RulesTest::adoption),
       rule("clusters/mixed", RulesTest::mixed),
+      rule("outages/fail-fast", RulesTest::failFast),
       rule("outcomes/work", RulesTest::work),
       rule("outcomes/term", RulesTest::term),
       rule("reports/delivery", RulesTest::delivery),
@@ -91,6 +92,12 @@ public final class RulesTest {
         ? new Response(503, Json.of(Map.of("code", "overloaded", "retryAfterMs", given.number("retryAfterMs"))))
         : Response.silent("n1");
     return Map.of("pauseMs", Backoff.pauseMs((int) given.number("pauses"), given.number("ceilingMs"), failure));
+  }
+
+  private static Map<String, ?> failFast(Json given) {
+    boolean mayFailFast =
+        Backoff.mayFailFast(given.isTrue("hasResponded"), given.isTrue("hasTimeout"), given.isTrue("hasListener"));
+    return Map.of("mayFailFast", mayFailFast);
   }
 
   private static Map<String, ?> limits(Json given) {

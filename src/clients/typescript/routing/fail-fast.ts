@@ -1,0 +1,14 @@
+/** Whether refused connections may end a request early. Pure. See test/conformance/rules/outages.json. */
+
+export interface OutageFacts {
+  /** A cluster that has responded before is probably restarting. */
+  readonly hasResponded: boolean;
+  /** True if the application has configured a timeout. */
+  readonly hasTimeout: boolean;
+  /** True if any try of the request failed other than by a refused connection. */
+  readonly hasListener: boolean;
+}
+
+export function mayFailFast({ hasResponded, hasTimeout, hasListener }: OutageFacts): boolean {
+  return !hasResponded && !hasTimeout && !hasListener;
+}
