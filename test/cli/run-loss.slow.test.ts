@@ -31,6 +31,8 @@ const held = {
   resources: [{ lock: "a", mode: "exclusive", sequencer: "hf1.abc" }],
 };
 
+const released = { claimId: "3f9a_1", state: "ended", reason: "released" };
+
 type Handlers = Partial<
   Record<
     "open" | "read" | "keep" | "acquire" | "release" | "close" | "lock" | "reserve",
@@ -55,7 +57,7 @@ async function serve(handlers: Handlers): Promise<Stub> {
     read: { status: 200, body: { ...session, claims: [], claimCount: 0 } },
     keep: { status: 200, body: session },
     acquire: { status: 200, body: held },
-    release: { status: 200, body: { claimId: "3f9a_1", state: "ended", reason: "released" } },
+    release: { status: 200, body: released },
     close: { status: 200, body: {} },
     lock: { status: 200, body: { lock: "a" } },
     reserve: { status: 200, body: { claimId: "3f9a_1", done: false, note: "" } },
@@ -172,11 +174,13 @@ test("work completed under the lock is not reported as lost, even if no node res
     },
   });
 
-  const result = await runToEnd(runArgs("--once", "monday", "--", "true"));
+  const result = await runToEnd(runArgs("--once", "monday", "--timeout", "3s", "--", "true"));
 
   expect(result.code).toBe(69);
   // With such a short lease, a renewal may be overdue on a busy machine.
-  const events = eventsIn(result.stderr).filter(({ event }) => event !== "jeopardy" && event !== "healthy");
+  const events = eventsIn(result.stderr).filter(
+    ({ event }) => !/jeopardy|healthy|releasing/.test(String(event)),
+  );
   expect(events.map(({ event }) => event)).toEqual([
     "acquired",
     "started",
@@ -314,6 +318,70 @@ describe("a keepalive response reporting that the hold has ended", () => {
   });
 });
 
+describe("after a lapse, `run`", () => {
+  /** Starts a run, and then an outage that lasts until `recover` is called. */
+  async function lapse(flags: readonly string[], claimCount = 0) {
+    let isDown = false;
+    const short = { ...session, leaseMs: 2_000 };
+    const { requests } = await serve({
+      open: () => ({ status: 201, body: short }),
+      keep: () => (isDown ? "hang-up" : { status: 200, body: short }),
+      release: () => (isDown ? "hang-up" : { status: 200, body: released }),
+      read: () => ({ status: 200, body: { ...session, claimCount } }),
+    });
+    const running = start(runArgs(...flags, "-c", forever));
+    await running.waitForOutput("stdout", /ready/);
+    isDown = true;
+    return { running, requests, recover: () => (isDown = false) };
+  }
+
+  test.each([
+    ["closes its empty session", 0, ["release", "read", "close"]],
+    ["leaves a session with another claim open", 1, ["release", "read"]],
+  ])("releases its lock once the cluster responds, and %s", async (_, claimCount, last) => {
+    const { running, requests, recover } = await lapse([], claimCount);
+    await running.waitForOutput("stderr", /"event":"releasing"/);
+
+    recover();
+
+    expect((await running.ended).code).toBe(90);
+    expect(
+      requests
+        .map(kindOf)
+        .filter((kind) => kind !== "cluster")
+        .slice(-last.length),
+    ).toEqual(last);
+  });
+
+  test("does not release a named holder's lock, which its other processes may be using", async () => {
+    const { running, requests } = await lapse(["--as", "pipeline"]);
+
+    expect((await running.ended).code).toBe(90);
+    expect(requests.filter(({ method }) => method === "DELETE")).toEqual([]);
+  });
+});
+
+test("`elect` withdraws its standby claim after an outage that outlasts --timeout, but not its lease", async () => {
+  const waiting = { claimId: "3f9a_1", state: "waiting", position: 1, waitedMs: 5, blockedBy: [] };
+  let [isDown, isWithdrawn, opened] = [true, false, 0];
+  const { origin } = await serve({
+    open: () => (++opened === 1 ? { status: 201, body: session } : "hang-up"),
+    acquire: () => ({ status: 202, body: waiting }),
+    close: () => "hang-up",
+    release: ({ method }) => {
+      isWithdrawn ||= !isDown && method === "DELETE";
+      return isDown ? "hang-up" : { status: 200, body: released };
+    },
+  });
+  const running = start(["elect", "a", "--json", "--endpoint", origin, "--timeout", "2s", "--", "true"]);
+  await running.waitForOutput("stderr", /"event":"again"/);
+  await until(() => opened > 1);
+
+  isDown = false;
+
+  await until(() => isWithdrawn);
+});
+
 describe("a wall clock jump past the lease deadline", () => {
   /** Moves the wall clock forward by two minutes when the run receives SIGWINCH. */
   const setClock = `let ms = 0; const { now } = Date; Date.now = () => now() + ms; process.on("SIGWINCH", () => { ms = 120_000; });`;
@@ -437,7 +505,7 @@ test("a session that expires while the run is waiting is replaced within --timeo
     },
     keep: () => (isFirst() ? "hang-up" : { status: 200, body: session }),
     acquire: () => (isFirst() ? { status: 202, body: waiting } : { status: 200, body: held }),
-    release: ({ method }) => (method === "GET" ? "silence" : { status: 200 }),
+    release: ({ method }) => (method === "GET" ? "silence" : { status: 200, body: released }),
   });
 
   const result = await runToEnd(runArgs("--timeout", "1m", "--", "true"));

@@ -57,6 +57,8 @@ describe("`holdfast run`", () => {
     const [pid = 0] = await pidsAfter(running, "pids");
 
     for (const node of cluster.nodes) node.signal("SIGSTOP");
+    await waitForRunEvent(running, "releasing");
+    signal(running.pid, "SIGTERM");
 
     const result = await running.ended;
     expect(result.code).toBe(90);
@@ -129,6 +131,10 @@ describe("`holdfast run`", () => {
 
     await Promise.all(cluster.nodes.map((node) => node.kill()));
     brief.child.stdin?.end("\n");
+    for (const each of [running, brief]) {
+      await waitForRunEvent(each, "releasing");
+      signal(each.pid, "SIGTERM");
+    }
 
     const [ended, result] = await Promise.all([brief.ended, running.ended]);
     expect(ended.code).toBe(6);

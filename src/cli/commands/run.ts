@@ -10,6 +10,7 @@ import type { Invocation } from "../declare.ts";
 import { CliError, exitCodes } from "../exit-codes.ts";
 import { connect, type HttpClient } from "../http-client.ts";
 import { Acquisition, type RunParts } from "../run/acquisition.ts";
+import { Cleanup } from "../run/cleanup.ts";
 import { commandEnvironment } from "../run/enclosing.ts";
 import { finish, reportKept } from "../run/finish.ts";
 import { startAttempt } from "../run/monitoring.ts";
@@ -76,7 +77,8 @@ async function runUnder(
     plan = planRun(options, words, argv);
     // A cluster that the user has named may be restarting. At the default endpoints, there probably is none.
     const client = connect(options, undefined, options.endpoint && { usesFullTimeout: true });
-    return await start({ plan, options, client, signals, report });
+    const cleanup = new Cleanup({ name: plan.name, client, signals, report });
+    return await start({ plan, options, client, signals, report, cleanup }).finally(() => cleanup.finish());
   } catch (error) {
     if (!(error instanceof CliError)) throw error;
     const { failure } = error;
@@ -113,6 +115,7 @@ class Run {
   readonly #parts: RunParts;
   readonly #acquisition: Acquisition;
   #isStarted = false;
+  #hasSurvivors = false;
   /** True if the command was terminated because its lock was lost. */
   isLost = false;
 
@@ -148,7 +151,7 @@ class Run {
       });
       return exitCode;
     } finally {
-      await this.#acquisition.releaseGuard();
+      if (!this.#hasSurvivors) await this.#acquisition.releaseGuard();
     }
   }
 
@@ -230,6 +233,7 @@ class Run {
         throw error;
       })
       .finally(() => clearInterval(pollTimer));
+    this.#hasSurvivors = end.hasSurvivors;
     const { exitCode, isLost } = await finish(this.#parts, held, end, watch);
     this.isLost = isLost;
     return exitCode;

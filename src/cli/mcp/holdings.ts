@@ -74,6 +74,8 @@ export class Holdings {
   readonly #held = new Map<string, Holding>();
   readonly #pending = new Map<string, PendingAcquire>();
   readonly #sessions = new Set<string>();
+  /** Lost locks that the cluster may still have. The agent may be editing until it releases them. */
+  readonly #lapsed = new Map<string, Holding>();
   #losses: LostHolding[] = [];
 
   constructor(holdfast: Holdfast, options: HoldingsOptions) {
@@ -240,6 +242,7 @@ export class Holdings {
    * Releases a resource, or stops waiting for it. Rejects with the same errors as the library's `release`.
    */
   async release(resource: AgentResource): Promise<"released" | "not-held" | "no-longer-waiting"> {
+    this.releaseLapsed([resource.lock]);
     const holding = this.#held.get(resource.lock);
     if (holding !== undefined) {
       this.#held.delete(resource.lock);
@@ -252,12 +255,23 @@ export class Holdings {
     return "no-longer-waiting";
   }
 
+  /** Releases those of `locks` that were lost in an outage, by default all. */
+  releaseLapsed(locks: readonly string[] = [...this.#lapsed.keys()]): void {
+    for (const name of locks) {
+      const holding = this.#lapsed.get(name);
+      this.#lapsed.delete(name);
+      // This rejects with the loss, which has already been reported, and continues in the background.
+      holding?.lock.release().catch(() => undefined);
+    }
+  }
+
   /** Detects lost locks and reports them. */
   detectLosses(): void {
     // Skip resources that a reentrant call has already reported. Checking a lock can invoke its loss
     // listeners synchronously, and they call this method again.
     const lostHoldings = this.held.filter(isLost).filter((one) => this.#held.get(one.resource.lock) === one);
     const losses = lostHoldings.map((holding): LostHolding => {
+      if (holding.lock.state === "unknown") this.#lapsed.set(holding.resource.lock, holding);
       this.#held.delete(holding.resource.lock);
       return { resource: holding.resource, why: holding.why, reason: reasonOf(holding) };
     });

@@ -393,6 +393,7 @@ async function reasonsFor(
 async function release(agent: Agent, { given }: Call): Promise<ToolResult> {
   const { holdings } = agent;
   if (given["all"] === true) {
+    holdings.releaseLapsed();
     const resources = [...holdings.held.map(({ resource }) => resource), ...holdings.awaited];
     const results = await Promise.all(resources.map((resource) => releaseOne(agent, resource)));
     const text = results.map((one) => one.text).join("\n") || "You hold no locks.";

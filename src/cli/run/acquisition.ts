@@ -23,6 +23,7 @@ import { age, formatWaiting } from "../messages.ts";
 import { openSession } from "../sessions.ts";
 import type { RunSignals } from "../signals.ts";
 import { isOrphanedIn } from "./borrowers.ts";
+import type { Cleanup } from "./cleanup.ts";
 import { readEnclosing } from "./enclosing.ts";
 import { sendReport } from "./monitoring.ts";
 import { claimNested, enclosingHolds } from "./nesting.ts";
@@ -37,6 +38,7 @@ export interface RunParts {
   readonly client: HttpClient;
   readonly signals: RunSignals;
   readonly report: RunReport;
+  readonly cleanup: Cleanup;
 }
 
 /** Describes the holder of a lock that is held on this run's behalf rather than by the run itself. */
@@ -56,6 +58,7 @@ export class Acquisition {
   #replacedAtMs: number | undefined;
   #held: HeldClaim | undefined;
   #guardSession: ClientSession | undefined;
+  #guardHeld: HeldClaim | undefined;
 
   constructor(parts: RunParts) {
     this.#parts = parts;
@@ -92,18 +95,32 @@ export class Acquisition {
     const session = this.#session;
     const held = this.#held;
     if (session === undefined) return;
+    // With a long TTL, a campaign times out before its lease lapses. Its claim must not stay in the queue.
+    const isFailedCampaign =
+      this.#parts.plan.isElection && held === undefined && jobReport.outcome === "failed";
+    if (session.hasLapsed || isFailedCampaign) return this.#freeInBackground(session, held, jobReport);
     if (held !== undefined) await sendReport(this.#parts, session, held.hold, jobReport, releaseMsMax);
     await abandon(this.#parts.client, session, held);
   }
 
   async releaseGuard(): Promise<void> {
-    await this.#guardSession?.close();
+    const [session, held] = [this.#guardSession, this.#guardHeld];
+    this.#guardSession = this.#guardHeld = undefined;
+    if (session?.hasLapsed === true) this.#freeInBackground(session, held);
+    else await session?.close();
+  }
+
+  /** A claim that was still waiting is already being withdrawn (`pending-claim.ts`). */
+  #freeInBackground(session: ClientSession, held: HeldClaim | undefined, jobReport?: JobReport): void {
+    if (held?.hold.policy.releasedBy === "caller") void session.releaseInTheEnd(held.hold.claimId, jobReport);
+    this.#parts.cleanup.add(session);
   }
 
   async #open(signal: AbortSignal): Promise<RunSession> {
     const { plan, client, options, report } = this.#parts;
     const opened = await openRunSession({ client, wanted: plan.wanted, options, report, signal });
     this.#session = opened.session;
+    this.#parts.cleanup.resetLimit();
     return opened;
   }
 
@@ -120,7 +137,9 @@ export class Acquisition {
     // loop forever.
     if (!isLapse || leftMs <= 0 || renewedAtMs === this.#replacedAtMs) throw error;
     report.info("session", `the session lease lapsed; retrying for up to ${age(leftMs)} (--timeout)`);
-    await Promise.all([this.releaseGuard(), lapsed.close()]);
+    this.#freeInBackground(lapsed, this.#held);
+    this.#held = undefined;
+    await this.releaseGuard();
     const { controller, release } = deriveController(signal);
     const timer = setTimeout(() => controller.abort(error), Math.min(leftMs, 2 ** 31 - 1));
     const opened = await this.#open(controller.signal).finally(() => {
@@ -213,7 +232,8 @@ export class Acquisition {
       scope: "session",
       signal,
     } as const;
-    const { claimId } = (await this.#wait(name, (waiting) => claim({ ...request, ...waiting }))).hold;
+    this.#guardHeld = await this.#wait(name, (waiting) => claim({ ...request, ...waiting }));
+    const { claimId } = this.#guardHeld.hold;
     return { ...acquired, claimIds: [...claimIds, claimId], guard: () => session.statusOf(claimId) };
   }
 

@@ -22,8 +22,16 @@ export async function closeUnlessBorrowed(
   session: ClientSession,
   { closesSession }: HoldPolicy,
 ): Promise<void> {
+  if (session.hasLapsed) await closeIfEmpty(client, session);
   if (closesSession && !session.isOver && (await mayHaveNestedClaims(client, session))) session.stop();
   else await session.close();
+}
+
+/** Closes a session that this run has opened and no longer renews, unless it has any claim. Never rejects. */
+export async function closeIfEmpty(client: HttpClient, session: ClientSession): Promise<void> {
+  if (session.kind !== "own" || (await fetchSession(client, session))?.claimCount !== 0) return;
+  const path = `/v1/sessions/${session.id}`;
+  await client.plain.request({ method: "DELETE", path, timeoutMs: releaseMsMax }).catch(() => undefined);
 }
 
 /**
@@ -50,11 +58,15 @@ export async function isOrphanedIn(
  * A claim counts even if its run seems to have been killed. The process table cannot prove that: the run may
  * belong to another user, or be in a container or on another host.
  */
-async function mayHaveNestedClaims(client: HttpClient, { id }: ClientSession): Promise<boolean> {
-  const view = await client
-    .request({ method: "GET", path: `/v1/sessions/${id}`, timeoutMs: releaseMsMax })
-    .then(viewOf<SessionView>, () => undefined);
+async function mayHaveNestedClaims(client: HttpClient, session: ClientSession): Promise<boolean> {
+  const view = await fetchSession(client, session);
   if (view === undefined) return true;
   const { claims = [], claimCount = 0 } = view;
   return claimCount > claims.length || claims.some(({ claimId }) => isRunClaim(claimId));
+}
+
+function fetchSession(client: HttpClient, { id }: ClientSession): Promise<SessionView | undefined> {
+  return client.plain
+    .request({ method: "GET", path: `/v1/sessions/${id}`, timeoutMs: releaseMsMax })
+    .then(viewOf<SessionView>, () => undefined);
 }

@@ -7,7 +7,6 @@ import { printable } from "../../base/printable.ts";
 import { shellQuote } from "../../base/shell-quote.ts";
 import { type JobReport, recordOnce, releaseWithReport } from "../../clients/typescript/protocol/index.ts";
 import type { ClientSession } from "../../clients/typescript/session/index.ts";
-import { sleep } from "../../clients/typescript/transport/index.ts";
 import { type HeldClaim, releaseMsMax } from "../claims.ts";
 import { exitCodes } from "../exit-codes.ts";
 import { age, formatNoteLine } from "../messages.ts";
@@ -97,15 +96,19 @@ async function acknowledgeLoss(
     if (!isOwnLease) await report();
     if (hold.policy.closesSession) await session.verify(acknowledgeMsMax);
     await closeUnlessBorrowed(ending.client, session, hold.policy);
-  } else if (hold.policy.releasedBy !== "earlier-holder") {
-    await Promise.race([report().then(() => session.releaseInTheEnd(hold.claimId)), sleep(acknowledgeMsMax)]);
+  } else if (hold.policy.releasedBy === "caller") {
+    void session.releaseInTheEnd(hold.claimId, reportOf(ending, facts));
+    ending.cleanup.add(session);
+  } else if (hold.policy.releasedBy === "named-holder") {
+    // The holder's other processes may still be renewing the session, and working under the hold.
+    await report();
   }
   return facts;
 }
 
 /** Records a `--once` or `--newer` job as done if it has succeeded. Returns the facts after that. */
 async function recordIfDone(ending: Ending, facts: AttemptFacts): Promise<AttemptFacts> {
-  const { client, plan, report, hold, session, stopped } = ending;
+  const { client, plan, report, hold, session } = ending;
   const { once } = plan;
   const { name } = hold;
   if (once === undefined) return facts;
@@ -115,7 +118,7 @@ async function recordIfDone(ending: Ending, facts: AttemptFacts): Promise<Attemp
     report.warn("unnoted", text, { lock: name, signal: facts.stopSignal });
   }
   if (outcome !== "succeeded") return facts;
-  const written = await retryUntilDecided(session, stopped, (limits) =>
+  const written = await retryUntilDecided(ending, (limits) =>
     recordOnce((apiRequest) => client.request({ ...apiRequest, ...limits }), noteHoldOf(session, hold), once),
   );
   if (written.kind === "done") return facts;
@@ -143,9 +146,9 @@ async function endHold(ending: Ending, facts: AttemptFacts, wasHeld: boolean): P
 }
 
 async function release(ending: Ending, facts: AttemptFacts, wasHeld: boolean): Promise<AttemptFacts> {
-  const { client, report, hold, session, cause, stopped } = ending;
+  const { client, report, hold, session, cause } = ending;
   const { name, claimId } = hold;
-  const released = await retryUntilDecided(session, stopped, (limits) =>
+  const released = await retryUntilDecided(ending, (limits) =>
     releaseWithReport(client.request, { sessionId: session.id, claimId }, reportOf(ending, facts), limits),
   );
   if (released.kind === "undecided") {

@@ -10,6 +10,7 @@ import { detailOf } from "../api-failure.ts";
 import { CliError } from "../exit-codes.ts";
 import type { ApiResponse } from "../http-client.ts";
 import { formatLeaseLoss } from "../messages.ts";
+import type { Cleanup } from "./cleanup.ts";
 
 export type RetryOutcome =
   /** The request succeeded, so the claim was held until then. */
@@ -23,6 +24,12 @@ export type RetryOutcome =
 export interface RetryLimits {
   readonly timeoutMs: number;
   readonly signal: AbortSignal;
+}
+
+interface Retrying {
+  readonly session: ClientSession;
+  readonly stopped: AbortSignal;
+  readonly cleanup: Cleanup;
 }
 
 const retryEveryMs = 250;
@@ -47,17 +54,18 @@ function soonAfter(stopped: AbortSignal): AbortSignal {
 }
 
 /**
- * Retries the request until a node returns a definite result or the session expires. Also gives up shortly
- * after `stopped` is aborted. See Guarantees §3.
+ * Retries the request until a node returns a definite result or the TTL has passed. If the lease has lapsed
+ * in an outage by then, continues for as long as `cleanup` allows. Also gives up shortly after `stopped` is
+ * aborted. See Guarantees §3.
  */
 export async function retryUntilDecided(
-  session: ClientSession,
-  stopped: AbortSignal,
+  { session, stopped, cleanup }: Retrying,
   send: (limits: RetryLimits) => Promise<ApiResponse>,
 ): Promise<RetryOutcome> {
   const signal = soonAfter(stopped);
   const { clock } = session;
-  const untilMs = Math.max(session.lease().ttlUntilMs, clock.now() + tryMsMin);
+  const startedMs = clock.now();
+  let untilMs = Math.max(session.lease().ttlUntilMs, startedMs + tryMsMin);
   let detail = "no node responded";
   const undecided = (): RetryOutcome => {
     // The session was still being renewed during the retries. Renewals stop now, so the remaining time is
@@ -78,6 +86,10 @@ export async function retryUntilDecided(
     } catch (error) {
       if (error instanceof CliError) detail = error.failure.detail;
       else if (!signal.aborted) throw error;
+      if (session.hasLapsed) {
+        const spentMs = clock.now() - Math.max(startedMs, session.lease().validUntilMs);
+        untilMs = Math.max(untilMs, clock.now() + cleanup.extend(spentMs));
+      }
     }
     await sleep(retryEveryMs, signal).catch(() => {});
   }

@@ -11,6 +11,9 @@ import (
 	"time"
 )
 
+// outageTimeout is how long the requests that free a claim are retried.
+const outageTimeout = 24 * time.Hour
+
 // Lock is a granted lock, set of permits, or atomic multi-lock acquisition.
 type Lock struct {
 	name, claim string
@@ -39,10 +42,11 @@ type Lock struct {
 	grantedAt     time.Time
 	isEndReported atomic.Bool
 
-	outcome  atomic.Pointer[map[string]any] // The fields that the release reports.
-	unlock   sync.Once
-	unlocked chan struct{} // Closed once result is set.
-	result   error
+	outcome    atomic.Pointer[map[string]any] // The fields that the release reports.
+	unrecorded atomic.Pointer[job]            // A job that has succeeded, but whose record no node has confirmed.
+	unlock     sync.Once
+	unlocked   chan struct{} // Closed once result is set.
+	result     error
 }
 
 func newLock(s *session, spec *claimSpec) *Lock {
@@ -282,7 +286,7 @@ func (l *Lock) startUnlock() {
 // confirmed the end, or when the session has ended.
 func (l *Lock) release(report func(error)) {
 	s := l.session
-	r := l.releaseRequest(24 * time.Hour)
+	r := l.releaseRequest(outageTimeout)
 	for s.ctx.Err() == nil {
 		released, err := s.request(s.ctx, r)
 		if released.Code == "claim-conflict" && released.Forgotten {
@@ -308,7 +312,11 @@ func (l *Lock) release(report func(error)) {
 		return
 	}
 	report(fmt.Errorf("%w: %w", ErrUnavailable, cause))
-	_, _ = s.request(s.client.ctx, r) // Cluster time stops during an outage, so the session may outlive its lease.
+	// Cluster time stops during an outage, so the session may outlive its lease.
+	if j := l.unrecorded.Load(); j != nil && j.recordLate(l) {
+		r.newFields = map[string]any{"outcome": "succeeded", "jobKey": j.note}
+	}
+	_, _ = s.request(s.client.ctx, r)
 }
 
 // limit sets the hold's deadline, unless it has an earlier one. The caller holds the session's mutex.

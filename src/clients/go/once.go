@@ -127,6 +127,7 @@ func (j job) recordWhileHeld(l *Lock) error {
 		err = j.record(l)
 	}
 	if err != nil {
+		l.unrecorded.Store(&j)
 		return fmt.Errorf("%w: %w", ErrNotRecorded, err)
 	}
 	return nil
@@ -142,14 +143,42 @@ func (j job) record(l *Lock) error {
 		if err != nil {
 			return err
 		}
-		note := j.note
-		if isDue, err := j.isDueAfter(current); err == nil && !isDue {
-			note = current
-		}
-		if err := l.write(l.firstLock(), note, map[string]any{"replaces": current}); !hasCode(err, "note-changed") {
+		if err := l.write(l.firstLock(), j.noteAfter(current), map[string]any{"replaces": current}); !hasCode(err, "note-changed") {
 			return err
 		}
 	}
+}
+
+// recordLate records the job after a lapse, and reports whether it did. The cluster accepts that only if the hold has never ended.
+func (j job) recordLate(l *Lock) bool {
+	s := l.session
+	l.writing.Lock()
+	body := map[string]any{"lock": l.firstLock(), "note": j.note, "once": !j.isNumbered, "seen": l.revision}
+	l.writing.Unlock()
+	for {
+		if j.isNumbered {
+			found, err := s.request(s.client.ctx, request{method: "GET", path: lockPath(l.firstLock()), timeout: outageTimeout})
+			if err != nil {
+				return false
+			}
+			body["note"], body["replaces"] = j.noteAfter(found.Note), found.Note
+		}
+		r := request{method: "POST", path: "/v1/claims/" + l.claim + ":note", session: s.id, body: body, timeout: outageTimeout}
+		written, err := s.request(s.client.ctx, r)
+		if written.Code == "note-conflict" {
+			body["seen"] = written.Claim.Revision
+		} else if written.Code != "note-changed" {
+			return err == nil
+		}
+	}
+}
+
+// noteAfter returns the note that replaces current, which stays if it is a higher number.
+func (j job) noteAfter(current string) string {
+	if isDue, err := j.isDueAfter(current); err == nil && !isDue {
+		return current
+	}
+	return j.note
 }
 
 // currentNote reads the note from the cluster. The one in the grant may be stale if other processes share the hold.

@@ -3,7 +3,7 @@
  * cluster in virtual time.
  */
 import fc from "fast-check";
-import { expect, it } from "vitest";
+import { expect, it, vi } from "vitest";
 import { Holdings, type LostHolding } from "../../../src/cli/mcp/holdings.ts";
 import { type AgentResource, ResourceResolver } from "../../../src/cli/mcp/lock-names.ts";
 import type { Holdfast } from "../../../src/clients/typescript/holdfast.ts";
@@ -114,6 +114,20 @@ it.each([
   await cluster.advance(30_000);
 
   expect(reported).toEqual([text]);
+});
+
+it("a lock that was lost in an outage is released when the agent releases it, and no earlier", async () => {
+  const cluster = await createTestCluster({ members: 1 });
+  const agent = createAgent(cluster);
+  await cluster.until(run(cluster, agent, { agent: 0, path: "a", does: "take" }));
+  const [release] = agent.holdings.held.map(({ lock }) => vi.spyOn(lock, "release"));
+  cluster.partition(agent.holdfast);
+  await cluster.advance(30_000);
+  expect(release).not.toHaveBeenCalled();
+
+  await cluster.until(run(cluster, agent, { agent: 0, path: "a", does: "release" }));
+
+  expect(release).toHaveBeenCalledOnce();
 });
 
 it("agents never hold overlapping paths, and leave nothing locked after releasing their locks", async () => {

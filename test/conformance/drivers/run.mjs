@@ -73,7 +73,11 @@ const operations = {
     );
     const [pid, fence, ...slots] = (await started).match(/\d+/g).map(Number);
     runs.set(id, { child, exited, pid });
-    exited.catch(() => emit({ event: "lost", id }));
+    // After a lapse, the run outlives its command while it waits for the cluster.
+    new Promise((lost) => {
+      exited.catch(lost);
+      child.stderr.on("data", (text) => text.includes("for the cluster, to release") && lost());
+    }).then(() => emit({ event: "lost", id }));
     return { fence, slots };
   },
   check: ({ hold }) => ({ held: isRunning(runs.get(hold).pid) }),

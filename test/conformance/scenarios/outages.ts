@@ -4,7 +4,7 @@ import { type AddressInfo, createServer } from "node:net";
 import { expect } from "vitest";
 import { pause } from "../../support/wait.ts";
 import { succeeded } from "../driver.ts";
-import { type Scenario, shortTtlMs } from "../scene.ts";
+import { type Scenario, shortTtlMs, startCluster } from "../scene.ts";
 
 const timeoutMs = 3_000;
 
@@ -73,6 +73,38 @@ export const outages: readonly Scenario[] = [
       proxy.isDown = false;
 
       await rival.granted();
+    },
+  },
+  {
+    title: "records its job, and frees its holds and waits, after an outage that outlasts its lease",
+    needs: ["outcomes"],
+    // A claim that is left to expire blocks its lock for longer than the scenario may take.
+    cluster: () => startCluster(1, (yaml) => yaml.replace("lockDelayMs: 0", "lockDelayMs: 60000")),
+    timeoutMs: 60_000,
+    async run(scene) {
+      const { operator, cluster } = scene;
+      const [held, awaited, job] = [scene.name("held"), scene.name("awaited"), scene.name("job")];
+      // The timeout is also how long a run waits for the restart.
+      const { client } = await scene.client({ ttlMs: shortTtlMs, timeoutMs: 15_000 });
+      const blocker = await operator.compete(awaited);
+      const hold = await client.lock(held);
+      client.request(awaited).reply.catch(() => undefined);
+      const call = client.send("work", { name: job, via: "once" });
+      await scene.untilQueued(awaited);
+      await scene.untilEvent(client, call, "working");
+      const rivals = await Promise.all([held, awaited, job].map((name) => operator.compete(name)));
+
+      await Promise.all(cluster.nodes.map((node) => node.kill()));
+      await client.call("resume", { hold: call.id });
+      await scene.untilEvent(client, hold, "lost");
+      const release = client.send("release", { hold: hold.id });
+      // A library call returns without the cluster, whereas a run waits for it.
+      if (client.features.includes("callbacks")) await call.reply;
+      await Promise.all(cluster.nodes.map((node) => node.start()));
+      await blocker.release();
+
+      await Promise.all([call.reply, release.reply, ...rivals.map((rival) => rival.granted())]);
+      expect((await operator.lock(job)).note).toBe("k");
     },
   },
   {

@@ -12,7 +12,7 @@ from typing import Generic, TypeVar
 
 from ._arguments import lock_path
 from ._concurrency import submitted_at
-from ._errors import HoldfastError, NotRecorded, expect_success
+from ._errors import HoldfastError, Json, NotRecorded, expect_success
 from ._hold import Hold
 
 T = TypeVar("T")
@@ -64,6 +64,8 @@ class Job:
             except HoldfastError as error:
                 # A rejected token may be replaced. If it is not, renewals fail too, which ends the hold.
                 if error.code not in ("unavailable", "unauthenticated"):
+                    if hold._session.is_over and hold._session.name is None:
+                        hold._session.unrecorded[hold._claim] = lambda: self._record_late(hold)
                     text = (
                         f"the job under {hold.name} succeeded, but may run again because it was not recorded"
                     )
@@ -78,11 +80,30 @@ class Job:
             hold.check()
             # The work may have recorded a higher number. Rewriting it still verifies that the lock is held.
             current = _current_note(hold)
-            is_higher = (_parse_number(current) or 0) > self._number
-            response = hold._write_note(current if is_higher else self._note, None, {"replaces": current})
+            response = hold._write_note(self._note_after(current), None, {"replaces": current})
             if response[1].get("code") != "note-changed":
                 expect_success(response)
                 return
+
+    def _record_late(self, hold: Hold) -> Json | None:
+        """Records after a lapse. The cluster accepts that only if the hold has never ended."""
+        session, key = hold._session, hold._note_key(None)
+        body: Json = {"lock": key, "note": self._note, "once": self._number is None, "seen": hold._revision}
+        while True:
+            if self._number is not None:
+                status, view = session.nodes.request("GET", lock_path(key))
+                if status != 200:
+                    return None
+                current = view.get("note", "")
+                body.update(note=self._note_after(current), replaces=current)
+            status, view = session.nodes.request("POST", f"/v1/claims/{hold._claim}:note", body, session.id)
+            if view.get("code") == "note-conflict":
+                body["seen"] = view["claim"]["revision"]
+            elif view.get("code") != "note-changed":
+                return {"outcome": "succeeded", "jobKey": self._note} if status == 200 else None
+
+    def _note_after(self, current: str) -> str:
+        return current if (_parse_number(current) or 0) > (self._number or 0) else self._note
 
     def _is_covered_by(self, hold: Hold, note: str) -> bool:
         # Only the cluster can tell a recorded key from a progress note with the same text.

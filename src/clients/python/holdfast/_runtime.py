@@ -67,7 +67,7 @@ class Runtime:
         session = None
         try:
             self._nodes.identity.check()
-            session = Session(self._nodes, self._fields, self._name)
+            session = Session(self._nodes, self._fields, self._name, self._closed)
         finally:
             with self._mutex:
                 self._opening = None

@@ -36,8 +36,8 @@ _ACKS_MAX = 64
 
 
 class Session:
-    def __init__(self, nodes: Nodes, fields: Json, name: str | None) -> None:
-        self.name = name
+    def __init__(self, nodes: Nodes, fields: Json, name: str | None, client_closed: threading.Event) -> None:
+        self.name, self._client_closed = name, client_closed
         self.id = named_session_id(name) if name else str(uuid.uuid4())
         self.end_reason: Loss | None = None
         self.was_released = False  # Whether a process of this named holder has released everything.
@@ -50,6 +50,8 @@ class Session:
         # Claims whose release the cluster has not confirmed, each with its outcome.
         self._unreleased: dict[str, Json | None] = {}
         self.releasing_holds: set[str] = set()  # Those of them that a shutdown waits for.
+        # Success records that precede a release, by claim ID. Each returns the new outcome if it was written.
+        self.unrecorded: dict[str, Callable[[], Json | None]] = {}
         self._is_retrying = self._is_closed = False
         self._ended: dict[str, Loss] = {}  # Like `revokes`, from the last renewal, by claim ID.
         self.revokes: dict[str, tuple[float, str]] = {}
@@ -147,19 +149,22 @@ class Session:
             self._claims.discard(claim)
 
     def give_up(self, claim: Claim, outcome: Json | None = None) -> bool:
-        """Removes a claim. Returns true if it needs a `release`, which renewals retry until it succeeds."""
+        """Removes a claim. Returns true if it needs a `release`, which is retried until it succeeds."""
         is_own = claim.is_own and os.getpid() == self._pid
         if is_own:
             self._unreleased[claim.id] = outcome
         if self.name is not None and now() >= claim.until:
             self.elapsed.add(claim.id)
         self.remove(claim)
-        # A private session that is over expires with its claims. Other processes may renew a named one.
-        return is_own and (self.name is not None or not self.is_over)
+        if is_own and self.name is None and self.is_over:
+            self._start_retrying()  # The caller must not wait for a cluster that is probably down.
+            return False
+        return is_own
 
     def release(self, claim_id: str, timeout: float | None = None) -> tuple[int, Json] | None:
         """Returns the response, or None if no node confirmed the claim's end."""
         try:
+            self._record_pending(claim_id)
             response = self.nodes.request_with(
                 self._unreleased.get(claim_id),
                 "DELETE",
@@ -172,11 +177,19 @@ class Session:
             self._start_retrying()
             return None
         if response[0] not in _RELEASED:
+            if self.is_over and response[0] < 500:  # The cluster is up, so the session expires by itself.
+                self._unreleased.pop(claim_id, None)
             self._start_retrying()
             return None
         self._unreleased.pop(claim_id, None)
         self.releasing_holds.discard(claim_id)
         return response
+
+    def _record_pending(self, claim_id: str) -> None:
+        record = self.unrecorded.get(claim_id)
+        if record is not None:
+            self._unreleased[claim_id] = record() or self._unreleased.get(claim_id)
+            self.unrecorded.pop(claim_id, None)
 
     def report(self, claim_id: str, outcome: Json) -> None:
         """Reports on a hold that is not released, on a best-effort basis."""
@@ -194,8 +207,14 @@ class Session:
             ):
                 break
 
+    @property
+    def _should_retry(self) -> bool:
+        """Stays true after a lapse: cluster time stops in an outage, so the session may outlive its lease."""
+        is_closed = self._is_closed or self._client_closed.is_set()
+        return bool(self._unreleased) and not is_closed and os.getpid() == self._pid
+
     def _start_retrying(self) -> None:
-        if self._unreleased and not self._is_retrying and not self.is_over:
+        if self._should_retry and not self._is_retrying:
             self._is_retrying = True
             try:
                 start_thread(self._retry_releases, "release")  # Renewals must not wait for releases.
@@ -204,11 +223,12 @@ class Session:
 
     def _retry_releases(self) -> None:
         try:
-            while self._unreleased and not self.is_over:
+            while self._should_retry:
                 self.release_pending(None)
                 time.sleep(0.2)
         finally:
             self._is_retrying = False
+        self._start_retrying()  # A claim may have been given up since the last check.
 
     def _watch_deadlines(self) -> None:
         try:

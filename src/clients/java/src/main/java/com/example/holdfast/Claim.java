@@ -27,6 +27,8 @@ final class Claim {
   volatile Revocation revocation;
   /** The fields that the release reports. */
   volatile Map<String, String> outcome = Map.of();
+  /** Retries a job's pending success record, and then runs its argument. By default, there is no such record. */
+  volatile Consumer<Runnable> afterRecord = Runnable::run;
 
   private final Owner owner;
   private volatile long deadline = Long.MAX_VALUE;
@@ -128,7 +130,7 @@ final class Claim {
         boolean isLost = why != null && List.of("session-expired", "not-found").contains(why.code());
         result.complete(isLost ? LockLostException.of(name, why.getMessage(), why) : why);
         if (why instanceof UnavailableException) { // Cluster time stops in an outage, so the session may still exist.
-          session.cluster.send(releaseRequest().timeout(OUTAGE_MS), session.client.scope, response -> {});
+          afterRecord.accept(() -> sendAfterLapse(releaseRequest(), response -> {}));
         }
       }
     });
@@ -138,6 +140,11 @@ final class Claim {
     }
     sendRelease(scope, result);
     return result;
+  }
+
+  /** Retries until a node responds or the client closes. */
+  void sendAfterLapse(Request request, Consumer<Response> then) {
+    session.cluster.send(request.timeout(OUTAGE_MS), session.client.scope, then);
   }
 
   Request releaseRequest() {

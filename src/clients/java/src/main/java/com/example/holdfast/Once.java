@@ -1,6 +1,7 @@
 package com.example.holdfast;
 
 import java.time.Duration;
+import java.util.HashMap;
 import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.TimeUnit;
@@ -84,6 +85,7 @@ final class Once {
       } catch (HoldfastException e) {
         // A rejected token may be replaced. If it is not, renewals fail too, which ends the hold.
         if (!Watch.isTransient(e) && !Set.of("internal", "overloaded", "unauthenticated").contains(e.code())) {
+          hold.claim.afterRecord = then -> recordLate(hold.claim, lock, hold.claim.grant.number("revision"), then);
           String message = "The job under lock \"" + lock + "\" succeeded, but was not recorded and may run again: ";
           throw new NotRecordedException(message + e.getMessage(), e);
         }
@@ -102,10 +104,36 @@ final class Once {
     Response written;
     do {
       String current = hold.notes.fetch(lock);
-      String next = isNumber(current) && !isDueAfter(current) ? current : note;
-      written = hold.notes.write(lock, next, Map.of("replaces", current));
+      written = hold.notes.write(lock, noteAfter(current), Map.of("replaces", current));
     } while (written.hasCode("note-changed"));
     written.orThrow();
+  }
+
+  /** Records after a lapse, on the loop. The cluster accepts that only if the hold has never ended. */
+  private void recordLate(Claim claim, String lock, long seen, Runnable then) {
+    claim.sendAfterLapse(Request.lock(lock), found -> {
+      if (!found.isOk()) {
+        then.run();
+        return;
+      }
+      String current = found.body.string("note");
+      Map<String, Object> body = new HashMap<>(Map.of("lock", lock, "note", noteAfter(current), "seen", seen));
+      body.putAll(isNumbered ? Map.of("replaces", current) : Map.of("once", true));
+      claim.sendAfterLapse(Request.post("/v1/claims/" + claim.id + ":note", body).session(claim.session), written -> {
+        if (written.hasCode("note-conflict", "note-changed")) {
+          recordLate(claim, lock, Math.max(seen, written.body.get("claim").number("revision")), then);
+          return;
+        }
+        if (written.isOk()) {
+          claim.outcome = Map.of("outcome", "succeeded", "jobKey", note);
+        }
+        then.run();
+      });
+    });
+  }
+
+  private String noteAfter(String current) {
+    return isNumber(current) && !isDueAfter(current) ? current : note;
   }
 
   private static boolean isNumber(String text) {
