@@ -18,6 +18,7 @@ interface Link {
 interface Trigger {
   readonly pattern: RegExp;
   readonly drops: boolean;
+  readonly delayMs?: number;
   readonly fire: (text: string) => void;
 }
 
@@ -41,8 +42,6 @@ export class ClientProxy {
   responseDelayMs = 0;
   /** If set, new connections are reset. */
   isDown = false;
-  /** If set, drops requests that ask a follower to proxy them, such as duplicates of a keepalive. */
-  dropsPassedOn = false;
   /** True once a request has carried a token. */
   hasSeenToken = false;
   /** If set, the proxy behaves like a load balancer without WebSocket support. */
@@ -134,6 +133,12 @@ export class ClientProxy {
     return new Promise((fire) => this.#triggers.add({ pattern, drops: true, fire }));
   }
 
+  /** Partitions the client at the next response that matches, and delivers only that one, after `delayMs`. */
+  async partitionAt(pattern: RegExp, delayMs: number): Promise<void> {
+    await new Promise((fire) => this.#triggers.add({ pattern, drops: false, delayMs, fire }));
+    this.partition();
+  }
+
   close(): void {
     for (const server of this.#servers) server.close();
     this.reset();
@@ -168,7 +173,6 @@ export class ClientProxy {
       this.#own.requests.push(bytes.toString("latin1"));
       return this.#reject(link, this.#own.status, this.#own.json);
     }
-    if (this.dropsPassedOn && /^holdfast-pass-on:/im.test(bytes.toString("latin1"))) return;
     if (gateway !== undefined && link.gatewayTimer === undefined) {
       if (/^upgrade: websocket/im.test(bytes.toString("latin1")))
         return this.#reject(link, "400 Bad Request");
@@ -197,6 +201,7 @@ export class ClientProxy {
     for (const [nodeUrl, url] of this.#urls) text = text.replaceAll(nodeUrl, url);
     const trigger = [...this.#triggers].find(({ pattern }) => pattern.test(text));
     if (trigger?.drops === true) this.#close(link);
+    else if (trigger?.delayMs) setTimeout(() => link.client.write(text, "latin1"), trigger.delayMs);
     else link.client.write(text, "latin1");
     if (trigger === undefined) return;
     this.#triggers.delete(trigger);

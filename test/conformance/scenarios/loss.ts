@@ -140,14 +140,10 @@ export const loss: readonly Scenario[] = [
     async run(scene) {
       const ttlMs = 2 * shortTtlMs;
       const held = await holder(scene, {}, { ttlMs });
-      // The first keepalive may have to open a connection, which the delay would prevent.
-      await held.proxy.response(/"leaseMs"/);
-      // Well above the lease's safety margin, and below the interval between keepalives.
-      held.proxy.responseDelayMs = ttlMs / 4;
-      // A duplicate would renew the session later than the keepalive that gets the response.
-      held.proxy.dropsPassedOn = true;
-      await held.proxy.response(/"leaseMs"/);
-      held.proxy.partition();
+      // The first responses may be for extra keepalives, which only add a node to the rotation.
+      for (let count = 0; count < 4; count++) await held.proxy.response(/"leaseMs"/);
+      // The delay is well above the lease's safety margin.
+      await held.proxy.partitionAt(/"leaseMs"/, ttlMs / 4);
       await expectLossBeforeGrant(scene, held);
     },
   },

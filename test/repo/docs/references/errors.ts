@@ -41,7 +41,8 @@ export const reasons: Readonly<Record<string, Described<string>>> = {
     killed: "An operator killed it.",
   } satisfies Described<SessionEndReason>,
   "Lost locks in the TypeScript client, besides those of ended claims": {
-    lapsed: "No keepalive succeeded before the client's deadline.",
+    lapsed:
+      "No keepalive succeeded before the client's deadline. The message [says why](other-languages.md#keepalives).",
     closed: "The client was closed.",
   },
   "401 unauthenticated": {
