@@ -52,7 +52,7 @@ describe.skipIf(!hasTools).concurrent("the Python package", () => {
   afterAll(() => cluster.destroy());
 
   it("passes ruff's lint and format checks", async () => {
-    const tests = ["interop/python", "conformance", "tools/chaos/production"].map((path) =>
+    const tests = ["interop/python", "conformance", "tools/bench", "tools/chaos/production"].map((path) =>
       join(root, "test", path),
     );
     const files = [source, ...tests, ...examples];

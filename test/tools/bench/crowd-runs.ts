@@ -1,12 +1,16 @@
 /**
- * W8: many clients hold one lock each, and the leader is killed. Measures how quickly the disconnected
- * clients recover, and whether any lock is lost.
+ * W8: many clients hold one lock each, and the leader is killed. Measures how quickly the
+ * clients renew their leases, and whether any lock is lost.
  */
 import { spawn } from "node:child_process";
+import { resolve } from "node:path";
+import { pathToFileURL } from "node:url";
 import type { ClusterNode } from "../../support/cluster.ts";
+import { root } from "../../support/root.ts";
 import type { BesideSystem } from "./beside.ts";
 import { BenchCluster, type ClusterOptions } from "./cluster.ts";
 import { runLoad } from "./load-run.ts";
+import type { CrowdCase } from "./options.ts";
 import { withoutAbsent } from "./pairs-runs.ts";
 import { cpuTimeOf, residentBytesOf } from "./processes.ts";
 import type { Progress, Step } from "./progress.ts";
@@ -17,48 +21,42 @@ export interface CrowdPlan {
   readonly sessions: number;
   readonly isQuick: boolean;
   readonly speaksTls: boolean;
+  readonly cases: readonly CrowdCase[];
+  readonly checkout: string | undefined;
 }
-
-type Case = Pick<CrowdResult, "at" | "busy">;
 
 /** The cluster's default TTL. */
 const ttlMs = 15_000;
 /** A client that has not reconnected by this time has lost its lock. */
 const afterMs = ttlMs + 5_000;
-/** Number of clients per load process, limited because each client needs a file descriptor. */
-const clientsPerProcess = 10_000;
-/** The rate at which clients start. */
-const startsPerSecond = 1_200;
+/** Number of clients per load process, limited because each client needs up to three file descriptors. */
+const clientsPerProcess = 5_000;
+/** The highest rate at which clients start. */
+const startsPerSecond = 600;
 
 function windowMs({ isQuick }: CrowdPlan): number {
   return isQuick ? 3_000 : 10_000;
 }
 
-function casesOf({ isQuick }: CrowdPlan): readonly Case[] {
-  const busy = isQuick ? [0] : [0, 2];
-  const targets = ["all nodes", "another node", "the leader"] as const;
-  return targets.flatMap((at) => busy.map((count) => ({ at, busy: count })));
-}
-
-function isSpread({ at }: Case): boolean {
+function isSpread({ at }: CrowdCase): boolean {
   return at === "all nodes";
 }
 
-function titleOf({ at, busy }: Case, { sessions }: CrowdPlan): string {
+function titleOf({ at, busy }: CrowdCase, { sessions }: CrowdPlan): string {
   return `W8, leader killed: ${sessions} clients connected to ${at}${busy === 0 ? "" : `, ${busy} CPU-bound processes`}`;
 }
 
 /** Returns the steps for another system if `isBeside` is set, and for Holdfast otherwise. */
 export function crowdSteps(plan: CrowdPlan, isBeside = false): readonly Step[] {
-  const cases = isBeside ? casesOf(plan).filter(isSpread) : casesOf(plan);
+  const cases = isBeside ? plan.cases.filter(isSpread) : plan.cases;
   const seconds = plan.sessions / startsPerSecond + (windowMs(plan) + afterMs) / 1_000 + 5;
   return cases.map((each) => ({ title: titleOf(each, plan), seconds }));
 }
 
 async function runEach(
-  cases: readonly Case[],
+  cases: readonly CrowdCase[],
   progress: Progress,
-  run: (each: Case) => Promise<CrowdResult>,
+  run: (each: CrowdCase) => Promise<CrowdResult>,
 ): Promise<readonly CrowdResult[]> {
   const results: CrowdResult[] = [];
   for (const each of cases) {
@@ -75,7 +73,7 @@ export function runCrowds(
   options: ClusterOptions,
   progress: Progress,
 ): Promise<readonly CrowdResult[]> {
-  return runEach(casesOf(plan), progress, (each) => runCrowd(each, plan, options));
+  return runEach(plan.cases, progress, (each) => runCrowd(each, plan, options, progress));
 }
 
 /** Runs W8 on another system, with its clients spread across all nodes. */
@@ -85,7 +83,7 @@ export function runCrowdsBeside(
   progress: Progress,
 ): Promise<readonly CrowdResult[]> {
   const { sessions: clients } = plan;
-  return runEach(casesOf(plan).filter(isSpread), progress, async (each) => {
+  return runEach(plan.cases.filter(isSpread), progress, async (each) => {
     const response = await system.loseLeader({ workload: "W8", clients, ttlMs, busy: each.busy });
     return { system: system.name, ttlMs, clients, ...each, ...response };
   });
@@ -95,9 +93,16 @@ function noteOf({ cutOff, lastBackMs = Number.NaN, lost, elections }: CrowdResul
   return `${cutOff} disconnected, all recovered after ${Math.round(lastBackMs)} ms, ${lost} locks lost, ${elections ?? "?"} elections`;
 }
 
-async function runCrowd({ at, busy }: Case, plan: CrowdPlan, options: ClusterOptions): Promise<CrowdResult> {
+async function runCrowd(
+  { at, busy }: CrowdCase,
+  plan: CrowdPlan,
+  options: ClusterOptions,
+  progress: Progress,
+): Promise<CrowdResult> {
   const { sessions: clients, speaksTls } = plan;
-  const cluster = await BenchCluster.start({ ...options, speaksTls, connections: clients + 900 });
+  const checkout = plan.checkout ?? root;
+  const program = resolve(checkout, "bin/holdfast.js");
+  const cluster = await BenchCluster.start({ ...options, program, speaksTls, connections: clients + 900 });
   const leader = await cluster.leader();
   const firstTerm = await termOf(leader);
   const others = cluster.nodes.filter((node) => node !== leader);
@@ -125,6 +130,8 @@ async function runCrowd({ at, busy }: Case, plan: CrowdPlan, options: ClusterOpt
       runLoad(
         {
           work: "crowd",
+          library: pathToFileURL(resolve(checkout, "lib/index.js")).href,
+          leader: { endpoint: leader.endpoint, pid: leader.pid ?? 0 },
           endpoints,
           clients: Math.floor((clients + i) / processes),
           isSpread: at === "all nodes",
@@ -143,6 +150,7 @@ async function runCrowd({ at, busy }: Case, plan: CrowdPlan, options: ClusterOpt
   const elections = (await termOf(await cluster.leader())) - firstTerm;
   await cluster.destroy();
   const outcomes = runs.flatMap(({ crowd }) => crowd ?? []);
+  for (const reason of outcomes.flatMap(({ reasons }) => reasons)) progress.note(reason);
   const sum = (pick: (outcome: (typeof outcomes)[number]) => number): number =>
     outcomes.reduce((total, outcome) => total + pick(outcome), 0);
   const backMs = outcomes

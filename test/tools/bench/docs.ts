@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { present } from "../../../src/base/assert.ts";
 import { chartOf } from "./chart.ts";
 import { failoverTable, latencyTable, resourceTable, sustainedTable } from "./comparison.ts";
-import { type BenchResult, type CrowdResult, type NodeLoad, resultFormat } from "./result.ts";
+import { type BenchResult, type NodeLoad, resultFormat } from "./result.ts";
 import { median } from "./stats.ts";
 import { summaryOf } from "./summary.ts";
 import { crowdTable, figure } from "./tables.ts";
@@ -29,7 +29,7 @@ export function benchmarkFiles(root: string): ReadonlyMap<string, string> {
     "memory-run": formatRun({ ...sustained, beside: [] }),
     resources: resourceTable(latest),
     failover: failoverTable(latest),
-    crowd: `${crowdTable(crowds.filter(({ busy }) => busy === 0))}${formatBusySlowdown(crowds)}`,
+    crowd: crowdTable(crowds),
     "crowd-run": formatRun(crowd),
     size: sizeTable([...results.values()]),
   };
@@ -74,22 +74,6 @@ function formatRun({ beside, commit, isDirty, date, command, machine, disk }: Be
 }
 
 /**
- * Describes how much slower recovery was under CPU contention. Returns an empty string if that was not
- * measured.
- */
-function formatBusySlowdown(crowds: readonly CrowdResult[]): string {
-  const longer = crowds.flatMap(({ busy, system, at, lastBackMs }) => {
-    const idle = crowds.find((one) => one.busy === 0 && one.system === system && one.at === at)?.lastBackMs;
-    return busy === 0 || lastBackMs === undefined || idle === undefined ? [] : [lastBackMs / idle];
-  });
-  const processes = Math.max(0, ...crowds.map(({ busy }) => busy));
-  if (longer.length === 0) return "";
-  const lost = Math.max(...crowds.map((crowd) => (crowd.busy === 0 ? 0 : crowd.lost)));
-  const times = figure(Math.max(...longer), 1);
-  return `\n\nWith ${processes} additional CPU-bound processes, recovery took up to ${times} times as long, and ${lost === 0 ? "no" : figure(lost)} locks were lost.`;
-}
-
-/**
  * Returns the sizing table for operators. Each row comes from the first result that includes its workload.
  */
 function sizeTable(results: readonly BenchResult[]): string {
@@ -126,14 +110,17 @@ function sustainedSize({ sustained = [] }: BenchResult): readonly string[] {
 }
 
 function crowdSize({ crowds = [] }: BenchResult): readonly string[] {
-  const at = (target: string) => crowds.find((crowd) => crowd.at === target && crowd.busy === 0);
-  const cost = (load: NodeLoad | undefined) =>
-    `${figure(100 * (load?.cores ?? 0))}% of a core and ${mib(load?.bytes ?? 0)}`;
-  const [direct, proxied] = [at("the leader"), at("another node")];
-  if (direct?.leader === undefined || proxied?.other === undefined) return [];
+  const cost = ({ cores, bytes }: NodeLoad) => `${figure(100 * cores)}% of a core and ${mib(bytes)}`;
+  const [first] = crowds.toSorted((a, b) => a.busy - b.busy);
+  const costs = crowds.flatMap(({ at, busy, leader, other }) =>
+    busy !== first?.busy || leader === undefined || other === undefined
+      ? []
+      : `connected to ${at}: ${cost(leader)} on the leader, plus ${cost(other)} on the busiest follower`,
+  );
+  if (first === undefined || costs.length === 0) return [];
   return [
-    `| ${figure(direct.clients)} idle clients holding one lock each, with a TTL of ${figure(direct.ttlMs / 1_000)} s | connected to the leader: ${cost(direct.leader)} on the leader; ` +
-      `connected to a follower: ${cost(proxied.other)} on the follower, plus ${cost(proxied.leader)} on the leader | \`--only W8 --sessions ${direct.clients}\` |`,
+    `| ${figure(first.clients)} idle clients holding one lock each, with a TTL of ${figure(first.ttlMs / 1_000)} s | ` +
+      `${costs.join("; ")} | \`--only W8 --sessions ${first.clients}\` |`,
   ];
 }
 

@@ -55,13 +55,13 @@ export interface LoadOptions {
 
 const program = fileURLToPath(new URL("./load/main.js", import.meta.url));
 
-/** Rejects if a response is invalid, a node exits, or the load process overruns the window by a minute. */
+/** Rejects if a response is invalid, a node exits, or the load process overruns the window by two minutes. */
 export async function runLoad(spec: TimedSpec, options: LoadOptions): Promise<LoadRun> {
   const child = spawn(process.execPath, [program, JSON.stringify(spec)], {
     stdio: ["ignore", "pipe", "pipe"],
   });
   const undo = options.cleanUps.add(() => killChild(child));
-  const timer = setTimeout(() => child.kill("SIGKILL"), spec.warmupMs + spec.windowMs + 60_000);
+  const timer = setTimeout(() => child.kill("SIGKILL"), spec.warmupMs + spec.windowMs + 120_000);
   try {
     return await Promise.race([listen(child, options), options.cluster.failure]);
   } finally {

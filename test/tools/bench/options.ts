@@ -1,6 +1,6 @@
 /** Parses and validates the benchmark's arguments. Has no side effects. */
 import { parseArgs } from "node:util";
-import { type Fault, faults } from "./result.ts";
+import { type CrowdResult, type Fault, faults } from "./result.ts";
 
 const workloads = ["W1a", "W2", "W3", "W4", "W5", "W6", "W7", "W8", "W9", "W10"] as const;
 export type Workload = (typeof workloads)[number];
@@ -12,6 +12,14 @@ export type BuiltInName = (typeof builtInNames)[number];
 export type Beside =
   | { readonly name: BuiltInName; readonly command?: undefined }
   | { readonly name: string; readonly command: string };
+
+export type CrowdCase = Pick<CrowdResult, "at" | "busy">;
+
+const crowdTargets = new Map<string, CrowdCase["at"]>([
+  ["all", "all nodes"],
+  ["follower", "another node"],
+  ["leader", "the leader"],
+]);
 
 export interface BenchOptions {
   readonly isHelp: boolean;
@@ -29,6 +37,9 @@ export interface BenchOptions {
   readonly sessions: number;
   readonly minutes: number;
   readonly speaksTls: boolean;
+  readonly cases: readonly CrowdCase[];
+  /** If undefined, W8 uses this checkout. */
+  readonly checkout: string | undefined;
   readonly warmupMs: number;
   readonly windowMs: number;
   readonly clusterWarmupMs: number;
@@ -75,6 +86,9 @@ Benchmarks a real cluster: three nodes of the current build on 127.0.0.1, with e
   --sessions N          sessions in W7 and W8, one file descriptor each (default 6000; with --quick 1000)
   --minutes N           length of W10 for each system (default 5; with --quick 1)
   --tls                 use TLS for the clients in W8
+  --cases LIST          cases of W8: the nodes at which clients start, with +N for N CPU-bound processes
+                        (default all,all+2,follower,follower+2,leader,leader+2; with --quick all,follower,leader)
+  --checkout DIR        another built checkout, whose nodes and library W8 uses
   --out FILE            result file (default test/.artifacts/bench-result.json); the tables in the manual are generated from
                         the files in test/tools/bench/results
   --data DIR            parent of the data directories, which selects the disk under test (default: temporary directory)
@@ -119,6 +133,7 @@ export function parseOptions(args: readonly string[]): BenchOptions {
       : 1_000 * parsePositive("--window", values.window, 600);
   const beside = values.beside.map(parseBeside);
   checkDistinct(beside);
+  const cases = [...crowdTargets.keys()].flatMap((name) => (isQuick ? name : [name, `${name}+2`]));
   return {
     isHelp: values.help,
     isDocs: values.docs,
@@ -149,6 +164,8 @@ export function parseOptions(args: readonly string[]): BenchOptions {
         : parsePositive("--sessions", values.sessions, sessionsMax),
     minutes: parsePositive("--minutes", values.minutes ?? (isQuick ? "1" : "5"), 60),
     speaksTls: values.tls,
+    cases: splitList(values.cases ?? cases.join()).map(parseCase),
+    checkout: values.checkout,
     warmupMs: isQuick ? 1_000 : 2_000,
     windowMs,
     clusterWarmupMs: isQuick ? 3_000 : 20_000,
@@ -178,6 +195,8 @@ function parse(args: readonly string[]) {
         sessions: { type: "string" },
         minutes: { type: "string" },
         tls: { type: "boolean", default: false },
+        cases: { type: "string" },
+        checkout: { type: "string" },
         out: { type: "string", default: "test/.artifacts/bench-result.json" },
         data: { type: "string" },
         beside: { type: "string", multiple: true, default: [] },
@@ -207,7 +226,15 @@ function parseFault(text: string): Fault {
   throw new UsageError(`--faults must be one of ${faults.join(", ")}, not ${text}`);
 }
 
-function parsePositive(option: string, text: string, max = 10_000): number {
+function parseCase(text: string): CrowdCase {
+  const [name = "", busy] = text.split("+");
+  const at = crowdTargets.get(name);
+  if (at === undefined)
+    throw new UsageError(`--cases must be one of ${[...crowdTargets.keys()].join(", ")}, not ${text}`);
+  return { at, busy: busy === undefined ? 0 : parsePositive("N in --cases", busy, 64) };
+}
+
+export function parsePositive(option: string, text: string, max = 10_000): number {
   const number = Number(text);
   if (Number.isInteger(number) && number >= 1 && number <= max) return number;
   throw new UsageError(`${option} must be an integer from 1 to ${max}, not ${text}`);

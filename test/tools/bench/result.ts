@@ -222,10 +222,10 @@ export interface CrowdResult {
   /** Resource usage of the busiest follower, and of the leader before it was killed. */
   readonly leader?: NodeLoad;
   readonly other?: NodeLoad;
-  /** The number of clients that were disconnected. */
+  /** The number of connections to the killed leader. */
   readonly cutOff: number;
   /**
-   * The times until half, and until all, of the disconnected clients had renewed their leases. Both are
+   * The times until half, and until all, of the surviving clients had renewed their leases. Both are
    * measured from when the leader was killed.
    */
   readonly halfBackMs?: number;

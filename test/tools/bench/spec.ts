@@ -105,11 +105,14 @@ export interface IdleSpec {
 }
 
 /**
- * W8: lightweight clients, each with one connection, one session and one lock. After the window, the leader
+ * W8: clients of the library, each with one session and one lock. After the window, the leader
  * is killed and the clients must find the new leader.
  */
 export interface CrowdSpec {
   readonly work: "crowd";
+  /** The URL of the built library. */
+  readonly library: string;
+  readonly leader: { readonly endpoint: string; readonly pid: number };
   readonly endpoints: readonly string[];
   readonly clients: number;
   /** If true, the clients are spread across all endpoints instead of starting at the first. */
@@ -118,7 +121,7 @@ export interface CrowdSpec {
   /** Client startup is spread evenly over this period. */
   readonly warmupMs: number;
   readonly windowMs: number;
-  /** How long the clients keep running after the window closes. */
+  /** How long the clients keep running after the leader is killed. */
   readonly afterMs: number;
   readonly prefix: string;
   /** If set, the clients use TLS and trust this CA certificate. */
@@ -165,17 +168,19 @@ export interface ContendedResult extends PairsResult {
 }
 
 export interface CrowdOutcome {
-  /** The number of clients that were disconnected after acquiring their lock. */
+  /** The number of connections to the leader when the window closed. */
   readonly cutOff: number;
   /** The time from the first connection until all clients held their lock. */
   readonly openedMs: number;
   /**
-   * The time (`hostClockMs`) of each client's first lease renewal after reconnecting. Includes only clients
-   * that reconnected in time.
+   * The time (`hostClockMs`) of each client's first lease renewal after the kill. Includes only clients
+   * that kept their lock.
    */
   readonly backAtMs: readonly number[];
   /** The number of clients whose lease expired or whose session the cluster ended. */
   readonly lost: number;
+  /** The error messages of a few of those clients. */
+  readonly reasons: readonly string[];
 }
 
 export type LoadEvent =

@@ -242,6 +242,8 @@ describe("benchmark arguments", () => {
       ["--clients", "0"],
       ["--beside", "A="],
       ["--nope"],
+      ["--cases", "some"],
+      ["--cases", "all+x"],
       ["--reps", "x"],
     ])
       expect(() => parseOptions(invalid)).toThrow(UsageError);

@@ -407,7 +407,7 @@ function crowdSection(crowds: readonly CrowdResult[], isQuick: boolean): Section
   return {
     title: `W8: failover with ${figure(clients)} clients${speaksTls ? ", with TLS" : ""}`,
     command: `npm run bench -- --only W8 --sessions ${clients}${speaksTls ? " --tls" : ""}${isQuick ? " --quick" : ""}`,
-    text: `Each client has one connection and holds one lock, with a TTL of ${figure(ttlMs / 1_000)} s. 100% is one core.`,
+    text: `Each client holds one lock, with a TTL of ${figure(ttlMs / 1_000)} s. 100% is one core.`,
     table: crowdTable(crowds),
   };
 }

@@ -9,18 +9,19 @@ import type { Run } from "./pairs.ts";
  * The subset of the client library that the benchmark uses. The benchmark loads the built package, as an
  * application would.
  */
-export interface Library {
-  createHoldfast(options: LibraryOptions): LibraryClient;
+export interface Library<Lock = LibraryLock> {
+  createHoldfast(options: LibraryOptions): LibraryClient<Lock>;
 }
 
 export interface LibraryOptions {
   readonly endpoints: readonly string[];
   readonly ttlMs: number;
   readonly maxStallMs?: number;
+  readonly ca?: string;
 }
 
-export interface LibraryClient {
-  lock(name: string, options?: { readonly signal: AbortSignal }): Promise<LibraryLock>;
+export interface LibraryClient<Lock = LibraryLock> {
+  lock(name: string, options?: { readonly signal: AbortSignal }): Promise<Lock>;
   semaphore(name: string): { acquire(options: { readonly capacity: number }): Promise<LibraryLock> };
   close(): Promise<void>;
 }
@@ -30,6 +31,12 @@ export interface LibraryLock {
   /** `healthy` as long as the lock's session is renewed in time. */
   readonly state: string;
   release(): Promise<void>;
+}
+
+/** Only Holdfast's own library reports on the lease. */
+export interface LeasedLock extends LibraryLock {
+  readonly signal: AbortSignal;
+  remainingMs(): number;
 }
 
 interface Caller {

@@ -9,7 +9,7 @@ import { runContended } from "./contended.ts";
 import { runCrowd } from "./crowd.ts";
 import { runFailover } from "./failover.ts";
 import { runIdle } from "./idle.ts";
-import type { Library } from "./library.ts";
+import type { LeasedLock, Library } from "./library.ts";
 import { runPairs } from "./pairs.ts";
 import { runWatch } from "./watch.ts";
 
@@ -41,7 +41,7 @@ async function run(spec: TimedSpec): Promise<void> {
     case "watch":
       return runWatch(spec, emit);
     case "crowd":
-      return runCrowd(spec, emit);
+      return runCrowd(spec, (await import(spec.library)) as Library<LeasedLock>, emit);
     case "idle":
       return runIdle(spec, (await import(spec.library)) as Library, emit);
   }

@@ -8,6 +8,7 @@ const source = join(sources, "etcd-load/main.go");
 const program = join(artifacts, "etcd-load");
 /** Debian installs Go libraries as source, so the build needs no download. */
 const goPath = "/usr/share/gocode";
+export const goEnvironment = { ...process.env, GOPATH: goPath, GO111MODULE: "off", GOFLAGS: "" };
 
 export const etcd: System = {
   description: "3 nodes, default settings, log synced; Go client with `concurrency.Mutex`",
@@ -26,8 +27,7 @@ export const etcd: System = {
 };
 
 function build(): void {
-  const env = { ...process.env, GOPATH: goPath, GO111MODULE: "off", GOFLAGS: "" };
-  compileIfStale(source, program, () => run(["go", "build", "-o", program, source], env));
+  compileIfStale(source, program, () => run(["go", "build", "-o", program, source], goEnvironment));
 }
 
 function configure(member: Member, members: readonly Member[]): Command {

@@ -20,6 +20,13 @@ export const holdfast: System = {
 };
 
 function configure(member: Member, members: readonly Member[]): Command {
+  // The addresses of the private network are not loopback addresses, which otherwise require TLS.
+  const file = writeClusterFile(member, members, { security: { open: member.host !== "127.0.0.1" } });
+  return initialize(program, member, file);
+}
+
+/** Returns the file's path. */
+export function writeClusterFile(member: Member, members: readonly Member[], settings: object): string {
   const file = `${member.data}.yaml`;
   const config = {
     clusterName: "bench",
@@ -28,13 +35,17 @@ function configure(member: Member, members: readonly Member[]): Command {
       http: endpointOf(each),
       peer: `${each.host}:${each.peerPorts[0]}`,
     })),
-    // The addresses of the private network are not loopback addresses, which otherwise require TLS.
-    security: { open: member.host !== "127.0.0.1" },
+    ...settings,
   };
   writeFileSync(file, JSON.stringify(config));
-  const options = ["--config", file, "--id", member.id, "--data", member.data];
-  run([process.execPath, program, "init", ...options]);
-  return [process.execPath, program, "server", ...options];
+  return file;
+}
+
+/** Creates the member's data directory, and returns the command that starts the member. */
+export function initialize(cli: string, member: Member, clusterFile: string): Command {
+  const options = ["--config", clusterFile, "--id", member.id, "--data", member.data];
+  run([process.execPath, cli, "init", ...options]);
+  return [process.execPath, cli, "server", ...options];
 }
 
 async function roleOf(member: Member): Promise<Role> {

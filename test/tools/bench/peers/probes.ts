@@ -12,8 +12,8 @@ export function endpointOf({ host, port }: Member): string {
 /** Returns the response body. Rejects unless the status is 2xx. */
 export async function httpProbe(member: Member, path: string, init: RequestInit = {}): Promise<string> {
   const response = await fetch(`http://${endpointOf(member)}${path}`, {
-    ...init,
     signal: timeoutSignal(timeoutMs),
+    ...init,
   });
   const body = await response.text();
   if (!response.ok) throw new Error(`${path} returned ${response.status}`);

@@ -28,6 +28,10 @@ export class Servers {
     this.#network = network;
   }
 
+  get members(): readonly Member[] {
+    return this.#members;
+  }
+
   get endpoints(): readonly string[] {
     return this.#members.map(endpointOf);
   }
@@ -71,10 +75,15 @@ export class Servers {
 
   /** Resolves once the member has rejoined. */
   async heal(fault: Fault, index: number): Promise<void> {
+    this.revert(fault, index);
+    await this.leader();
+  }
+
+  /** Ends a fault without waiting for the member. */
+  revert(fault: Fault, index: number): void {
     if (fault === "drop") this.#network.setConnected(index, true);
     else if (fault === "stop") this.#children[index]?.kill("SIGCONT");
     else this.#spawn(index);
-    await this.leader();
   }
 
   /** Sends SIGKILL to all servers synchronously, and resolves once they have exited. */

@@ -11,9 +11,15 @@ import type { Command, Member, Role, System } from "./system.ts";
 const source = join(sources, "zookeeper-load/ZooKeeperLoad.java");
 const classes = join(artifacts, "zookeeper-load");
 const jar = (name: string): string => `/usr/share/java/${name}.jar`;
-/** The manifest of zookeeper.jar adds its dependencies, which include Jackson. */
-const serverJars = ["zookeeper", "slf4j-nop"].map(jar);
-const clientJars = [
+/** The manifest of zookeeper.jar adds its dependencies, which include Jackson, but not all that TLS needs. */
+const serverJars = [
+  "zookeeper",
+  "slf4j-nop",
+  "netty-codec",
+  "netty-resolver",
+  "netty-transport-native-unix-common",
+].map(jar);
+export const clientJars = [
   ...serverJars,
   ...["curator-recipes", "curator-framework", "curator-client", "guava"].map(jar),
 ];

@@ -1,0 +1,17 @@
+/** Lets many clients of the TypeScript library in one process behave like clients in separate processes. */
+import tls from "node:tls";
+
+let serial = 0;
+
+/** Clients with the same CA text share HTTPS pools, a handshake limit and the renewal thread's connections. */
+export function distinctCa(ca: string): string {
+  return `${ca}\n# client ${++serial}\n`;
+}
+
+/** Saves the CPU time of a new context per connection. All of the process's clients must trust the same CA. */
+export function cacheSecureContext(): void {
+  const create = tls.createSecureContext;
+  let context: tls.SecureContext | undefined;
+  // X25519 is the usual key exchange group. A system policy may prefer one that is several times slower.
+  tls.createSecureContext = (options) => (context ??= create({ ...options, ecdhCurve: "X25519" }));
+}

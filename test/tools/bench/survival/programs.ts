@@ -1,0 +1,69 @@
+/** Builds the programs in holders/ against the libraries of a checkout. */
+import { createHash } from "node:crypto";
+import { copyFileSync, mkdirSync, writeFileSync } from "node:fs";
+import { delimiter, join } from "node:path";
+import { fileURLToPath } from "node:url";
+import { javaSourcesIn, quickStart } from "../../../interop/java/java.ts";
+import { root } from "../../../support/root.ts";
+import { goEnvironment } from "../peers/etcd.ts";
+import { artifacts, run } from "../peers/programs.ts";
+import type { Command } from "../peers/system.ts";
+import { clientJars } from "../peers/zookeeper.ts";
+import type { ClientKind } from "./options.ts";
+
+const sources = join(root, "test/tools/bench/survival/holders");
+
+/** Returns the command that starts the program. */
+export function buildProgram(kind: ClientKind, checkout: string): Command {
+  const output = join(
+    artifacts,
+    `${kind}-${createHash("sha256").update(checkout).digest("hex").slice(0, 8)}`,
+  );
+  const library = join(checkout, "src/clients", kind);
+  mkdirSync(output, { recursive: true });
+  switch (kind) {
+    case "typescript":
+    case "cli":
+      return [process.execPath, fileURLToPath(new URL(`holders/${kind}.js`, import.meta.url)), checkout];
+    case "python":
+      return ["env", `PYTHONPATH=${library}`, "python3", "-B", join(sources, "holders.py")];
+    case "go": {
+      const module = "example.com/holdfast";
+      writeFileSync(
+        join(output, "go.mod"),
+        `module holders\ngo 1.21\nrequire ${module} v0.0.0\nreplace ${module} => "${library}"\n`,
+      );
+      return buildGo(kind, output, process.env);
+    }
+    case "etcd":
+      return buildGo(kind, output, goEnvironment);
+    case "java":
+      return buildJava("Holders", output, javaSourcesIn(join(library, "src/main/java/com")), []);
+    case "ZooKeeper":
+      return buildJava("CuratorHolders", output, [], clientJars);
+  }
+}
+
+function buildGo(folder: string, output: string, env: NodeJS.ProcessEnv): Command {
+  copyFileSync(join(sources, folder, "main.go"), join(output, "main.go"));
+  run(["env", "-C", output, "CGO_ENABLED=0", "go", "build", "main.go"], env);
+  return [join(output, "main")];
+}
+
+function buildJava(
+  name: string,
+  output: string,
+  library: readonly string[],
+  jars: readonly string[],
+): Command {
+  const classPath = ["-cp", [output, ...jars].join(delimiter)];
+  const options = [
+    ...quickStart.map((option) => `-J${option}`),
+    "-encoding",
+    "UTF-8",
+    "-Xlint:all,-path,-classfile",
+    "-Werror",
+  ];
+  run(["javac", ...options, ...classPath, "-d", output, join(sources, `${name}.java`), ...library]);
+  return ["java", ...quickStart, ...classPath, name];
+}
