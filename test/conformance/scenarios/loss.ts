@@ -17,6 +17,11 @@ async function holder(scene: Scene, fields: object = {}, options: ClientOptions 
   return { client, proxy, name, hold: await client.lock(name, fields) };
 }
 
+/** Waits out the extra keepalives that add nodes to the rotation, because a client may ignore their responses. */
+async function settleRotation({ proxy }: Holder): Promise<void> {
+  for (let count = 0; count < 5; count++) await proxy.response(/"leaseMs"/);
+}
+
 /** Waits until a rival has the lock. By then, the client must consider its hold lost. */
 async function expectLossBeforeGrant(scene: Scene, { client, proxy, name, hold }: Holder): Promise<void> {
   const fence = await (await scene.operator.compete(name)).granted();
@@ -57,6 +62,7 @@ export const loss: readonly Scenario[] = [
     title: "gives up a hold at the end of a revocation's grace period",
     async run(scene) {
       const held = await holder(scene);
+      await settleRotation(held);
       const notified = held.proxy.response(/"revokes":\[\{|"ended":\[\{/);
       await revoke(scene, held.name, shortTtlMs / 2);
       await notified;
@@ -140,8 +146,7 @@ export const loss: readonly Scenario[] = [
     async run(scene) {
       const ttlMs = 2 * shortTtlMs;
       const held = await holder(scene, {}, { ttlMs });
-      // The first responses may be for extra keepalives, which only add a node to the rotation.
-      for (let count = 0; count < 4; count++) await held.proxy.response(/"leaseMs"/);
+      await settleRotation(held);
       // The delay is well above the lease's safety margin.
       await held.proxy.partitionAt(/"leaseMs"/, ttlMs / 4);
       await expectLossBeforeGrant(scene, held);
