@@ -364,10 +364,8 @@ for failure in (lambda: time.sleep(20), lambda: (_ for _ in ()).throw(http.clien
     h = Holdfast(ttl=6)
     lock = h.lock("cut off")
     lock.__enter__()
-    request = h._nodes.request
-    h._nodes.request = lambda method, path, *rest, **more: failure() if "keepalive" in path else request(method, path, *rest, **more)
+    h._session.nodes.keep_alive = lambda *_: failure()
     print("told", lock.lost.wait(7))
-    h._nodes.request = request
 print("threads", threading.active_count() < 9)`);
 
     expect(await program.ended, program.output).toBe(0);

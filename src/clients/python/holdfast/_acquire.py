@@ -27,7 +27,7 @@ from ._errors import (
 )
 from ._events import logger
 from ._lease import deadline_of
-from ._loss import EXPIRED, MAX_HOLD, Loss, session_ended
+from ._loss import MAX_HOLD, Loss, session_ended
 from ._reports import start_job_seconds
 from ._runtime import Runtime
 from ._session import Session
@@ -141,7 +141,7 @@ class Acquisition:
             if self._is_cancelled:
                 return
             if outcome is None:
-                session.end(session.loss_of(claim) or EXPIRED)
+                session.end(session.loss_of(claim) or session.lapse())
                 session.give_up(claim)
                 self._check_not_released(session, {})
                 continue

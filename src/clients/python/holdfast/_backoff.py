@@ -1,4 +1,4 @@
-"""How long a request pauses before a retry or a duplicate. See test/conformance/rules/retries.json."""
+"""How long a request pauses before a retry. See test/conformance/rules/retries.json."""
 
 from __future__ import annotations
 
@@ -14,8 +14,3 @@ def backoff_seconds(pauses: int, retry_after_ms: float, ceiling: float = 0.4) ->
 def may_fail_fast(has_responded: bool, has_timeout: bool, has_listener: bool) -> bool:
     """Whether refused connections may end a request before its timeout. See outages.json."""
     return not (has_responded or has_timeout or has_listener)
-
-
-def hedge_seconds(left: float) -> float:
-    """Returns the time until the next duplicate of a keepalive."""
-    return max(0.5, left / 3)

@@ -23,6 +23,11 @@ class Addresses:
     def __init__(self, given: list[str]) -> None:
         self.given = given
         self.known = given  # The given and the discovered addresses.
+        self.current: str | None = None  # Where requests start: usually the leader. None after it has failed.
+
+    def avoid(self, address: str) -> None:
+        if self.current == address:
+            self.current = None
 
 
 def list_endpoints(endpoints: str | Iterable[str] | None) -> list[str]:

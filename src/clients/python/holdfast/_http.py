@@ -6,7 +6,6 @@ waits in short slices, and between them calls `tick`, which raises to abandon th
 
 from __future__ import annotations
 
-import collections
 import errno
 import functools
 import math
@@ -20,6 +19,7 @@ import weakref
 from typing import Callable, NamedTuple, TypeVar
 
 from ._fork import in_child
+from ._handshakes import Handshake, Handshakes
 from ._lookup import lookup
 from ._signals import reraise_if_from_handler
 from ._version import __version__
@@ -48,6 +48,7 @@ class Request(NamedTuple):
     path: str
     headers: dict[str, str]
     body: bytes = b""
+    lease_left: float = math.inf  # Set for a keepalive.
 
 
 class Response(NamedTuple):
@@ -57,37 +58,70 @@ class Response(NamedTuple):
 
 
 class Pool:
-    """Keeps idle connections. It never has more connections than it has had concurrent requests."""
+    """Keeps idle connections. Apart from `retained`, it has no more than it has had concurrent requests."""
 
-    def __init__(self) -> None:
-        self._idle: collections.deque[_Connection] = collections.deque()
+    def __init__(self, handshakes: dict[str, Handshakes] | None = None) -> None:
+        """A client's pools share `handshakes`. Like `retained`, it names nodes by URLs without a path."""
+        self.retained: set[str] = set()  # A request to another node does not close the connections to these.
+        self._handshakes = {} if handshakes is None else handshakes
+        self._idle: dict[_Connection, bool] = {}  # Oldest first. The thread that pops one owns it.
         self._is_closed = False
 
     def send(self, origin: str, tls: ssl.SSLContext | None, request: Request, tick: Tick) -> Response:
         """The request must be idempotent: it is resent if the peer had closed the idle connection."""
-        connection = self._take(origin, tls)
-        if connection is not None:
+        while True:
+            connection = self._take(origin, tls) or self._connect(origin, tls, request, tick)
+            was_idle = connection.is_reusable
             try:
                 return self._exchange(connection, request, tick)
             except (ConnectionError, ssl.SSLError) as error:
                 reraise_if_from_handler(error)
-        return self._exchange(_Connection(origin, tls), request, tick)
+                if not was_idle:
+                    raise
+            self.close_idle(connection.node)
+            tick()
 
     def close(self) -> None:
         """Closes the idle connections. Later requests still work, but do not keep theirs."""
         self._is_closed = True
-        self._take("", None)
+        for node in {each.node for each in self._idle.copy()}:
+            self.close_idle(node)
+
+    def close_idle(self, node: str, unused_since: float = math.inf) -> None:
+        for each in self._idle.copy():
+            if each.node == node and each.used_at <= unused_since and self._idle.pop(each, False):
+                each.close()
 
     def _take(self, origin: str, tls: ssl.SSLContext | None) -> _Connection | None:
-        while True:
-            try:
-                connection = self._idle.pop()
-            except IndexError:
-                return None
-            is_fresh = time.monotonic() - connection.used_at < _IDLE_SECONDS_MAX
-            if is_fresh and connection.origin == origin and connection.tls is tls:
-                return connection
-            connection.close()
+        for each in reversed(self._idle.copy()):
+            if (each.origin == origin or each.node not in self.retained) and self._idle.pop(each, False):
+                is_fresh = time.monotonic() - each.used_at < _IDLE_SECONDS_MAX
+                if is_fresh and each.origin == origin and each.tls is tls:
+                    return each
+                each.close()
+        return None
+
+    def _connect(self, origin: str, tls: ssl.SSLContext | None, request: Request, tick: Tick) -> _Connection:
+        """Returns a new connection, or one that becomes idle before the handshake may start."""
+        connection = _Connection(origin, tls)
+        if tls is None:
+            return connection.open(tick)
+        queue = self._handshakes.setdefault(connection.node, Handshakes())
+        handshake = Handshake(request.lease_left)
+
+        def tick_until_replaced() -> None:
+            tick()
+            if handshake.is_replaced:
+                raise socket.timeout
+
+        try:
+            queue.add(handshake)
+            while (idle := self._take(origin, tls)) is None and not handshake.may_start:
+                queue.wait(handshake, _SLICE_SECONDS)
+                tick()
+            return idle or connection.open(tick_until_replaced)
+        finally:
+            queue.remove(handshake)
 
     def _exchange(self, connection: _Connection, request: Request, tick: Tick) -> Response:
         try:
@@ -96,7 +130,9 @@ class Pool:
             connection.close()
             raise
         if connection.is_reusable:
-            self._idle.append(connection)
+            self._idle[connection] = True
+            if connection.node in self._handshakes:
+                self._handshakes[connection.node].offer_idle()
         else:
             connection.close()
         if self._is_closed:
@@ -111,6 +147,7 @@ class _Connection:
         self.used_at = 0.0
         self.is_reusable = False
         self._url = urllib.parse.urlsplit(origin)
+        self.node = f"{self._url.scheme}://{self._url.netloc}"
         host = self._url.netloc.rpartition("@")[2]
         self._host_line = f"host: {host if host.isascii() else host.encode('idna').decode()}"
         self._buffer = bytearray()
@@ -123,9 +160,18 @@ class _Connection:
 
     __del__ = close
 
-    def exchange(self, request: Request, tick: Tick) -> Response:
+    def open(self, tick: Tick) -> _Connection:
         self._tick = tick
-        stream = self._socket or self._open()
+        try:
+            self._open()
+        except BaseException:
+            self.close()
+            raise
+        return self
+
+    def exchange(self, request: Request, tick: Tick) -> Response:
+        self._tick, stream = tick, self._socket
+        assert stream is not None
         lines = [
             f"{request.method} {self._url.path}{request.path} HTTP/1.1",
             self._host_line,
@@ -147,7 +193,7 @@ class _Connection:
         self.used_at, self._tick = time.monotonic(), _never
         return response
 
-    def _open(self) -> socket.socket:
+    def _open(self) -> None:
         host, port = self._url.hostname or "", self._url.port or (443 if self.tls else 80)
         *others, last = lookup(host, port)
         for family, *_, address in others:
@@ -162,11 +208,10 @@ class _Connection:
         stream.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         stream.settimeout(_SLICE_SECONDS)
         if self.tls is None:
-            return stream
+            return
         secure = self.tls.wrap_socket(stream, server_hostname=host.rstrip("."), do_handshake_on_connect=False)
         self._socket = secure
         self._patiently(secure.do_handshake)
-        return secure
 
     def _connect(self, family: int, address: tuple[object, ...], deadline: float) -> socket.socket:
         stream = self._socket = socket.socket(family, socket.SOCK_STREAM)

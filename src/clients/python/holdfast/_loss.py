@@ -14,7 +14,6 @@ class Loss(NamedTuple):
 
 MAX_HOLD = Loss("its max_hold has elapsed", "max-hold")
 CLOSED = Loss("its client was closed", "shutdown")
-EXPIRED = Loss("its lease has expired")
 NOT_ACQUIRED = Loss("it was not acquired")
 RELEASED = Loss("it was released")
 

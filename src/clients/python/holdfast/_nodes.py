@@ -8,7 +8,6 @@ from __future__ import annotations
 import contextlib
 import functools
 import json
-import math
 import os
 import queue
 import socket
@@ -25,12 +24,13 @@ from ._errors import HoldfastError, Json
 from ._fork import PerProcess
 from ._http import Pool, Request
 from ._identity import REPLACED, Cluster, Identity
-from ._routes import Detour
+from ._keepalive import KeepAliveCall
+from ._keepalive_routes import KeepAlive, KeepAliveRoutes
+from ._routes import REPROBE_SECONDS, Detour
 from ._signals import reraise_if_from_handler
 from ._transport import ATTEMPT_SECONDS, Abandoned, Rerouted, Transport
 
 _SERVED_BY_ANY_NODE = ("/v1/cluster", "/v1/changes")
-_REPROBE_SECONDS = 0.2  # While requests fail, the unusable addresses are probed this often.
 _DISCOVERY_SECONDS = 60.0
 
 
@@ -52,9 +52,6 @@ class Nodes:
         may_fall_back = plain != addresses.given and not any(each.startswith("https:") for each in plain)
         self._plain = plain if may_fall_back else None  # What replaces them if the cluster has no TLS.
         self._configuration_index: int | None = None  # Of the last discovery.
-        self._current: str | None = (
-            None  # Where requests start: usually the leader. None after it has failed.
-        )
         self._timeout = DEFAULT_TIMEOUT_SECONDS if timeout is None else timeout
         self._uses_full_timeout = (
             timeout is not None
@@ -68,6 +65,25 @@ class Nodes:
             addresses, lambda each: self._transport.get().probe(each), self._reset
         )
         self._transport = PerProcess(lambda: Transport(credentials.renewed(), addresses, self.identity))
+        self._keepalives = PerProcess(lambda: KeepAliveRoutes(self._transport.get(), addresses))
+
+    def keep_alive(
+        self,
+        cluster: Cluster,
+        path: str,
+        body: Json,
+        lease_left: float,
+        stop: Callable[[], bool],
+        on_failure: Callable[[str, str], None],
+    ) -> tuple[int, Json]:
+        """Like `request`, but over the rotation of nodes, and until the lease ends."""
+        self._transport.get().credentials.prepare(lease_left)
+        headers = {"content-type": "application/json", "holdfast-pass-on": "yes"}
+        keepalive = KeepAlive(Request("POST", path, headers, encode_json(body)), cluster, stop)
+        reply = KeepAliveCall(self._keepalives.get(), keepalive, lease_left, on_failure).run()
+        self._outage = None
+        self._maybe_discover()
+        return reply.status, reply.body
 
     def request(
         self,
@@ -78,13 +94,11 @@ class Nodes:
         held: float = 0,
         timeout: float | None = None,
         stop: Callable[[], bool] | None = None,
-        hedge: int = 0,
         cluster: Cluster | None = None,
     ) -> tuple[int, Json]:
         """Retries the request until a response is final, and returns its status and body.
 
         A node may keep the request open for `held` seconds. Raises Abandoned once `stop` returns true.
-        The nth `hedge` of a request starts at the nth next node, and asks a follower to proxy it.
         A request of a session names its `cluster`, and no other may serve it.
         """
         transport, outage = self._transport.get(), self._outage
@@ -98,12 +112,12 @@ class Nodes:
         seconds = (self._timeout if timeout is None else timeout) + held
         transport.credentials.prepare(seconds - held)
         send = functools.partial(
-            self._retry, transport, request, held, time.monotonic() + seconds, stop, hedge, cluster
+            self._retry, transport, request, held, time.monotonic() + seconds, stop, cluster
         )
         try:
             if held:
                 return send(transport.polls)
-            if path == "/v1/sessions" or path.endswith(":keepalive"):
+            if path == "/v1/sessions":  # Its first keepalive then needs no new connection.
                 return send(transport.renewals)
             permits = transport.release_permits if method == "DELETE" else transport.permits
             try:
@@ -126,14 +140,12 @@ class Nodes:
         held: float,
         deadline: float,
         stop: Callable[[], bool] | None,
-        hedge: int,
         cluster: Cluster | None,
         pool: Pool,
     ) -> tuple[int, Json]:
         started, pauses, redirects, routes = time.monotonic(), 0, 0, transport.routes
         tried: set[str] = set()
-        origin = self._pick(transport, tried, hedge)
-        attempt_seconds = math.inf if request.path.endswith(":keepalive") else ATTEMPT_SECONDS + held
+        origin = self._pick(transport, tried)
         permanently_failed: set[str] = set()
         is_all_refused, code = True, "unavailable"
         rejection: Reply | None = None  # Returned unless another endpoint serves the request.
@@ -142,12 +154,12 @@ class Nodes:
                 raise Abandoned
             if cluster is not None and cluster.replaced.locked():
                 return 410, {"code": "session-expired", "detail": REPLACED}
-            was_passed_on = hedge > 0 or routes.detour is not None
+            was_passed_on = routes.detour is not None
             if was_passed_on:
                 request.headers["holdfast-pass-on"] = "yes"
             else:
                 request.headers.pop("holdfast-pass-on", None)
-            timeout = max(0.1, min(attempt_seconds, deadline - time.monotonic()))
+            timeout = max(0.1, min(ATTEMPT_SECONDS + held, deadline - time.monotonic()))
             retry_after_ms = 0
             try:
                 reply = transport.attempt(
@@ -169,7 +181,7 @@ class Nodes:
                         continue
             except Rerouted as rerouted:
                 reason, is_all_refused = f"{origin} did not respond", False
-                origin = self._current = rerouted.origin
+                origin = self._addresses.current = rerouted.origin
                 if time.monotonic() < deadline:
                     continue
             except (OSError, ValueError) as error:
@@ -184,9 +196,8 @@ class Nodes:
                     if isinstance(error, Unusable) and error.status >= 300:
                         code = "not-holdfast"
             tried.add(origin)
-            if self._current == origin:
-                self._current = None
-            routes.probe_unusable(_REPROBE_SECONDS)
+            self._addresses.avoid(origin)
+            routes.probe_unusable(REPROBE_SECONDS)
             redirects, now, known = 0, time.monotonic(), self._addresses.known
             pause = backoff_seconds(pauses, retry_after_ms)
             is_late = now + pause >= deadline
@@ -206,15 +217,12 @@ class Nodes:
             time.sleep(pause)
             origin, pauses = self._pick(transport, tried), pauses + 1
 
-    def _pick(self, transport: Transport, tried: set[str], hedge: int = 0) -> str:
+    def _pick(self, transport: Transport, tried: set[str]) -> str:
         """Returns the leader if it is known, and otherwise the next candidate that is not in `tried`."""
-        current = self._current
-        if current is not None and not hedge:
+        current = self._addresses.current
+        if current is not None:
             return current
         candidates = transport.routes.candidates()
-        if hedge:
-            start = candidates.index(current) if current in candidates else -1
-            return candidates[(start + hedge) % len(candidates)]
         if tried.issuperset(candidates):
             tried.clear()
         return next(each for each in candidates if each not in tried)
@@ -223,8 +231,8 @@ class Nodes:
         self._has_responded, self._outage = True, None
         if origin.startswith("https:"):
             self._plain = None
-        if self._current is None or not request.path.startswith(_SERVED_BY_ANY_NODE):
-            self._current = origin
+        if self._addresses.current is None or not request.path.startswith(_SERVED_BY_ANY_NODE):
+            self._addresses.current = origin
         self._maybe_discover()
 
     def _fall_back(self, transport: Transport) -> bool:
@@ -236,7 +244,7 @@ class Nodes:
         if plain is not None and self._addresses.given is not plain:
             self._credentials.is_anonymous = transport.credentials.is_anonymous = True
             self._addresses.given = self._addresses.known = plain
-            self._current = None
+            self._addresses.current = None
             if len(plain) > 1:
                 self.identity.maybe_survey()
         return plain is not None
@@ -249,7 +257,7 @@ class Nodes:
 
     def _reset(self) -> None:
         transport = self._transport.get()
-        self._addresses.known, self._current, self._discover_at = self._addresses.given, None, 0
+        self._addresses.known, self._addresses.current, self._discover_at = self._addresses.given, None, 0
         transport.routes.reset()
         transport.watch.term, transport.watch.members = 0, []
 
@@ -283,6 +291,7 @@ class SessionNodes:
     def __init__(self, nodes: Nodes) -> None:
         self.cluster, self.follow_configuration = nodes.identity.cluster, nodes.follow_configuration
         self._nodes, self.timeout = nodes, nodes._timeout
+        self.keep_alive = functools.partial(nodes.keep_alive, self.cluster)
 
     def request(self, method: str, path: str, *args: Any, **options: Any) -> tuple[int, Json]:
         options["cluster"] = self.cluster

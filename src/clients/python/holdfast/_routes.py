@@ -18,7 +18,9 @@ from ._endpoints import Addresses
 # How long a redirected request waits for its target. The probe continues: the network may only be slow.
 _WAIT_SECONDS = 1.0
 # How long a response or a failure counts as current.
-_CURRENT_SECONDS = 10.0
+CURRENT_SECONDS = 10.0
+# While requests fail, the unusable addresses are probed this often.
+REPROBE_SECONDS = 0.2
 
 
 class Route:
@@ -33,7 +35,7 @@ class Route:
 
     @property
     def is_current(self) -> bool:
-        return self.failure is None and time.monotonic() - self.responded_at < _CURRENT_SECONDS
+        return self.failure is None and time.monotonic() - self.responded_at < CURRENT_SECONDS
 
 
 class Detour(NamedTuple):
@@ -91,7 +93,7 @@ class Routes:
         route = self[address]
         route.failure, route.failed_at, route.is_silent = why, time.monotonic(), is_silent
 
-    def probe_unusable(self, age: float = _CURRENT_SECONDS) -> None:
+    def probe_unusable(self, age: float = CURRENT_SECONDS) -> None:
         """Probes the new addresses, and those whose last failure is older than `age`."""
         known, detour = self._addresses.known, self.detour
         addresses = known if len(known) > 1 else []  # Every attempt goes to a single address anyway.
@@ -100,9 +102,12 @@ class Routes:
             if self[detour.target].failure is None:  # It responded just before the detour began.
                 self.detour = None
         for address in addresses:
-            route = self[address]
-            if (route.failure or self._is_unproven(address)) and time.monotonic() - route.failed_at > age:
-                self._start_probe(address)
+            self.maybe_probe(address, age)
+
+    def maybe_probe(self, address: str, age: float) -> None:
+        route = self[address]
+        if (route.failure or self._is_unproven(address)) and time.monotonic() - route.failed_at > age:
+            self._start_probe(address)
 
     def _is_unproven(self, address: str) -> bool:
         return self[address].responded_at == -math.inf and address not in self._addresses.given

@@ -8,7 +8,6 @@ from typing import Callable
 
 from ._concurrency import Job, Workers, is_held_by_caller, run_in_thread, submitted_at
 from ._errors import HoldfastError, Json
-from ._loss import EXPIRED
 from ._nodes import Nodes
 from ._owners import Caller
 from ._session import Session
@@ -54,7 +53,7 @@ class Runtime:
                 self._nodes.identity.check_not_mixed()
                 return self.session
             if self.session is not None:  # A renewal that is still in flight must not revive it.
-                self.session.end(EXPIRED)
+                self.session.end(self.session.lapse())
             queued_at = submitted_at.get()
             opening = self._opening = self._opening or run_in_thread(lambda: self._open(queued_at))
         try:

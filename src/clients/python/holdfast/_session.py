@@ -22,10 +22,10 @@ from ._clock import now
 from ._concurrency import start_thread
 from ._errors import HoldfastError, Json, expect_success
 from ._fork import in_child, inherited_reason
-from ._hedge import hedged_keepalive
 from ._identity import REPLACED
+from ._lapse import RenewalHistory
 from ._lease import deadline_of, lease_of
-from ._loss import CLOSED, EXPIRED, MAX_HOLD, Loss, hold_ended, revoked, session_ended
+from ._loss import CLOSED, MAX_HOLD, Loss, hold_ended, revoked, session_ended
 from ._nodes import Nodes, SessionNodes
 from ._reports import REPORT_SECONDS
 
@@ -33,6 +33,7 @@ from ._reports import REPORT_SECONDS
 _RELEASED = (200, 404, 409, 410)
 _CLAIM_POLLS_MAX = 4
 _ACKS_MAX = 64
+_NOT_RENEWED = "its session was not renewed in time"
 
 
 class Session:
@@ -58,12 +59,12 @@ class Session:
         # A named holder's claims that this process gave up at their deadline. The cluster ends them shortly.
         self.elapsed: set[str] = set()
         self._seen = 0
-        self._failure = "no node responded"
         self._numbers = itertools.count(1)
         self._acks: list[int] = []
         sent, view = self._open(nodes, fields)
         self._ref = view["sessionRef"]
         self.lease = lease_of(sent, view)
+        self._history = RenewalHistory(sent)
         self.poller = ClaimPoller(self.nodes, self.id, view["revision"], self.end)
         _sessions.add(self)
         self.nodes.cluster.listeners[self._handle_replacement] = None
@@ -139,8 +140,11 @@ class Session:
         if claim.loss is not None:
             return claim.loss
         if self.is_over:
-            return self.end_reason or EXPIRED
+            return self.end_reason or self.lapse()
         return claim.until_reason if now() >= claim.until else None
+
+    def lapse(self, summary: str = "its lease has expired") -> Loss:
+        return Loss(f"{summary}: {self._history.explain(now())}")
 
     def remove(self, claim: Claim) -> None:
         """Forgets a claim under which nothing runs."""
@@ -240,11 +244,12 @@ class Session:
         with self._mutex:
             while self.end_reason is None:
                 current = now()
+                self._history.record_wake(current)
                 if self.is_orphaned:
                     self.end(Loss("its client is no longer referenced"))
                     return
                 if not self.lease.is_valid(current):
-                    self.end(Loss(f"its session was not renewed in time: {self._failure}"))
+                    self.end(self.lapse(_NOT_RENEWED))
                     return
                 # At most a second, because the wait does not count the time that the machine is suspended.
                 wake_at = min(self.lease.until, current + 1)
@@ -253,18 +258,19 @@ class Session:
                         claim.lose(claim.until_reason)
                     else:
                         wake_at = min(wake_at, claim.until)
+                self._history.wake_at = wake_at
                 self._mutex.wait(max(0.001, wake_at - now()))
 
     def _renew_until_over(self) -> None:
-        while not self._stop.wait(max(0.01, self.lease.renew_at - now())) and not self.is_over:
+        while not self._stop.wait(max(0, self.lease.renew_at - now())) and not self.is_over:
             try:
                 self._renew()
-            except Exception as error:  # No failure ends the lease. Only the clock does.
-                self._failure, self.lease = str(error), self.lease._replace(renew_at=now() + 0.05)
+            except Exception:  # No failure ends the lease. Only the clock does.
+                self.lease = self.lease._replace(renew_at=now() + 0.05)
                 continue
             self._start_retrying()
         if os.getpid() == self._pid:
-            self.end(Loss(f"its session was not renewed in time: {self._failure}"))
+            self.end(self.lapse(_NOT_RENEWED))
             if self.is_orphaned:
                 self.close()
             elif not self._is_closed or self.name is not None:
@@ -272,9 +278,7 @@ class Session:
 
     def _renew(self) -> None:
         sent = now()
-        status, view = hedged_keepalive(
-            self.nodes, self._keepalive_path, {"seen": self._seen}, self.lease.until - sent, self._stop.is_set
-        )
+        status, view = self._keep_alive({"seen": self._seen})
         if status in (404, 410):
             self.was_released |= view.get("ended", {}).get("reason") == "closed"
             self.end(session_ended(view))
@@ -292,6 +296,8 @@ class Session:
                 self._apply_renewal(claim)
             # Only now, so that the new lease never covers a hold that this response has ended.
             self.lease = self.lease.renewed(lease_of(sent, view), now())
+            if not self.is_over:
+                self._history.record_renewal(sent)
             # `seen` lets the next client have the lock, so it advances only when no caller is still inside
             # an ended hold. A named holder cannot know that about its other processes.
             if self.name is None and not any(claim.id in self._ended for claim in claims):
@@ -305,16 +311,24 @@ class Session:
         if claim.id in self._ended:
             claim.lose(self._ended[claim.id])
 
-    @property
-    def _keepalive_path(self) -> str:
-        return f"/v1/sessions/{self.id}:keepalive"
+    def _keep_alive(self, body: Json, timeout: float = math.inf) -> tuple[int, Json]:
+        path, left = f"/v1/sessions/{self.id}:keepalive", min(timeout, self.lease.until - now())
+        return self.nodes.keep_alive(path, body, left, self._should_stop, self._history.record_failure)
+
+    def _should_stop(self) -> bool:
+        return self.end_reason is not None
 
     def acknowledge_losses(self) -> list[str]:
         """Lets a named holder acquire its lost locks again, and returns their names."""
-        status, view = self.nodes.request("POST", self._keepalive_path, {})
+        try:
+            status, view = self._keep_alive({}, self.nodes.timeout)
+        except HoldfastError:
+            if self.is_over:
+                return []
+            raise
         if status != 200:  # The session has ended since.
             return []
-        self.nodes.request("POST", self._keepalive_path, {"seen": view["revision"]})
+        self._keep_alive({"seen": view["revision"]}, self.nodes.timeout)
         self.elapsed.difference_update(each["claimId"] for each in view.get("ended", []))
         return [name for each in view.get("ended", []) for name in each.get("names", [])]
 

@@ -15,6 +15,7 @@ from ._credentials import Credentials
 from ._endpoints import Addresses, explain_failure, without_prefix
 from ._errors import HoldfastError, Json
 from ._failover import Attempt, FailoverWatch
+from ._handshakes import Handshakes
 from ._http import Pool, Request, Tick
 from ._identity import Cluster, Identity
 from ._routes import Routes
@@ -41,8 +42,10 @@ class Transport:
     def __init__(self, credentials: Credentials, addresses: Addresses, identity: Identity) -> None:
         self._pid = os.getpid()
         self.credentials, self._addresses, self._identity = credentials, addresses, identity
+        self._handshakes: dict[str, Handshakes] = {}
         # Separate pools, so that renewals always have a connection, even without spare file descriptors.
-        self.requests, self.renewals, self.polls, self._watching = Pool(), Pool(), Pool(), Pool()
+        self._pools = [Pool(self._handshakes) for _ in range(4)]
+        self.requests, self.renewals, self.polls, self._watching = self._pools
         self.routes = Routes(addresses, self.probe)
         self.watch = FailoverWatch(self._poll, self.routes.candidates)
         # Both limit `requests`. Releases must not queue behind acquires.
@@ -81,25 +84,16 @@ class Transport:
             self.watch.term = reply.term or self.watch.term
         return reply
 
-    def probe(self, origin: str) -> str:
-        """Returns the cluster ID at `origin`, which may be empty. The connection is not kept."""
-        pool = Pool()
-        pool.close()
-        try:
-            return self._get(pool, origin, "/v1/cluster", ATTEMPT_SECONDS, lambda: False).cluster_id
-        except Unusable as error:
-            return error.cluster_id
-
-    def close(self) -> None:
-        for pool in (self.requests, self.renewals, self.polls, self._watching):
-            pool.close()
-
-    def _poll(self, origin: str, path: str, timeout: float, stop: Callable[[], bool]) -> tuple[int, Json]:
-        reply = self._get(self._watching, origin, path, timeout, stop)
-        return reply.status, reply.body
-
-    def _get(self, pool: Pool, origin: str, path: str, timeout: float, stop: Callable[[], bool]) -> Reply:
-        """Sends a GET that every node serves itself."""
+    def send(
+        self,
+        pool: Pool,
+        origin: str,
+        request: Request,
+        cluster: Cluster,
+        timeout: float,
+        stop: Callable[[], bool],
+    ) -> Reply:
+        """Like `attempt`, but starts no failover poll."""
         deadline = time.monotonic() + timeout
 
         def tick() -> None:
@@ -108,13 +102,39 @@ class Transport:
             if time.monotonic() >= deadline:
                 raise socket.timeout
 
-        reply = self._exchange(pool, origin, Request("GET", path, {}), self._identity.cluster, tick)
+        return self._exchange(pool, origin, request, cluster, tick)
+
+    def probe(self, origin: str) -> str:
+        """Returns the cluster ID at `origin`, which may be empty. The connection is not kept."""
+        pool = Pool(self._handshakes)
+        pool.close()
+        try:
+            return self._get(pool, origin, "/v1/cluster", ATTEMPT_SECONDS, lambda: False).cluster_id
+        except Unusable as error:
+            return error.cluster_id
+
+    def close_silent(self, origin: str, sent: float) -> None:
+        """After a timeout, the idle connections that have not worked since `sent` may be dead too."""
+        for pool in self._pools:
+            pool.close_idle(without_prefix(origin), sent)
+
+    def close(self) -> None:
+        for pool in self._pools:
+            pool.close()
+
+    def _poll(self, origin: str, path: str, timeout: float, stop: Callable[[], bool]) -> tuple[int, Json]:
+        reply = self._get(self._watching, origin, path, timeout, stop)
+        return reply.status, reply.body
+
+    def _get(self, pool: Pool, origin: str, path: str, timeout: float, stop: Callable[[], bool]) -> Reply:
+        """Sends a GET that every node serves itself."""
+        reply = self.send(pool, origin, Request("GET", path, {}), self._identity.cluster, timeout, stop)
         self.watch.ids[origin] = reply.headers["holdfast-node"]
         return reply
 
     def _exchange(self, pool: Pool, origin: str, request: Request, cluster: Cluster, tick: Tick) -> Reply:
         """Records what the response shows about `origin`. Raises unless a node of this cluster responded."""
-        route = self.routes[origin]
+        route, sent = self.routes[origin], time.monotonic()
         try:
             base = without_prefix(origin) if route.ignores_prefix else origin
             reply = self._send(pool, base, request, cluster, tick)
@@ -131,6 +151,8 @@ class Transport:
                 raise Unusable(origin, reply)
         except (OSError, ValueError) as error:
             reraise_if_from_handler(error)
+            if isinstance(error, socket.timeout):
+                self.close_silent(origin, sent)
             self.routes.mark_failed(
                 origin, explain_failure(origin, error)[0], isinstance(error, socket.timeout)
             )
@@ -151,9 +173,7 @@ class Transport:
             if cluster.id:
                 headers["holdfast-cluster"] = cluster.id
             try:
-                response = pool.send(
-                    base, tls, Request(request.method, request.path, headers, request.body), tick
-                )
+                response = pool.send(base, tls, request._replace(headers=headers), tick)
             except ssl.SSLError:
                 self.credentials.expire()
                 raise

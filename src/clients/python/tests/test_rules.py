@@ -1,6 +1,7 @@
 """Runs the cases that all client libraries share."""
 
 import json
+import math
 from pathlib import Path
 
 import pytest
@@ -10,17 +11,20 @@ from holdfast._backoff import (
     DEFAULT_TIMEOUT_SECONDS,
     REDIRECTS_MAX,
     backoff_seconds,
-    hedge_seconds,
     may_fail_fast,
 )
 from holdfast._claims import Claim
 from holdfast._classify import classify
 from holdfast._clock import advance
+from holdfast._copies import hedge_seconds, next_copy, retry_seconds
+from holdfast._handshakes import stalled_seconds
 from holdfast._http import Response
+from holdfast._lapse import RenewalHistory
 from holdfast._lease import deadline_of, lease_of
 from holdfast._loss import CLOSED, hold_ended, revoked
 from holdfast._outcomes import has_term_failed, outcome_of
 from holdfast._reports import REPORT_SECONDS, delivery_of, start_job_seconds
+from holdfast._rotation import Rotation, State
 from holdfast._survey import Survey, describe_mismatch
 
 pytestmark = pytest.mark.pure
@@ -84,14 +88,59 @@ def run_permanent(given):
     return {"isPermanent": reply_of(given).is_permanent}
 
 
-@rule("retries/hedge")
+@rule("retries/limits")
+def run_limits(_):
+    return {"timeoutMs": ms(DEFAULT_TIMEOUT_SECONDS), "redirectsMax": REDIRECTS_MAX}
+
+
+@rule("keepalives/rotation")
+def run_rotation(given):
+    rotation, chosen, closed = Rotation(), [], []
+    for step in given["steps"]:
+        if step["do"] == "pick":
+            chosen.append(rotation.pick(given["candidates"], step["started"], step["pending"]))
+        elif step["do"] == "grow":
+            chosen.append(rotation.grow(given["candidates"], step["nowMs"] / 1000))
+        elif step["do"] == "renewed":
+            closed += rotation.record_renewal(step["address"], step["node"], step.get("keepAliveNodes"))
+        else:
+            rotation.record_failure(step["address"], State[step["do"].upper()], step["nowMs"] / 1000)
+    return {"chosen": chosen, "closed": sorted(closed)}
+
+
+@rule("keepalives/hedge")
 def run_hedge(given):
     return {"pauseMs": ms(hedge_seconds(given["leftMs"] / 1000))}
 
 
-@rule("retries/limits")
-def run_limits(_):
-    return {"timeoutMs": ms(DEFAULT_TIMEOUT_SECONDS), "redirectsMax": REDIRECTS_MAX}
+@rule("keepalives/copies")
+def run_copies(given):
+    ages = [each / 1000 for each in given["pendingMs"]]
+    index = next_copy(ages, given.get("silentMs", math.inf) / 1000)
+    if index is None:
+        return {"action": "wait"}
+    return {"action": "replace", "copy": index} if index < len(ages) else {"action": "add"}
+
+
+@rule("keepalives/retry")
+def run_retry(given):
+    pause = retry_seconds(given["pauses"], given.get("hasUntried", False), given.get("retryAfterMs", 0))
+    return {"pauseMs": ms(pause)}
+
+
+@rule("keepalives/handshake")
+def run_handshake(given):
+    lease_left = given.get("leaseLeftMs", math.inf) / 1000
+    return {"stalledMs": ms(stalled_seconds(given.get("isReplacement", False), lease_left))}
+
+
+@rule("keepalives/lapse")
+def run_lapse(given):
+    history, now = RenewalHistory(0), given["renewedAgoMs"] / 1000
+    history.wake_at = now - given["stalledMs"] / 1000
+    for each in given["tries"]:
+        history.record_failure(each["address"], each["result"])
+    return {"text": history.explain(now)}
 
 
 @rule("leases/lease")

@@ -1,0 +1,30 @@
+"""When a keepalive is duplicated, replaced or retried. See test/conformance/rules/keepalives.json."""
+
+from __future__ import annotations
+
+from ._backoff import backoff_seconds
+
+_COPIES_MAX = 3
+_STALLED_SECONDS = 2.0  # Longer than a node holds a keepalive during an election.
+
+
+def hedge_seconds(left: float) -> float:
+    """Returns the time until `next_copy` applies."""
+    return max(0.25, left / 3)
+
+
+def next_copy(ages: list[float], silence: float) -> int | None:
+    """Returns the index for a new copy, which replaces the one that is there, or None to wait.
+
+    `ages` has the age of each copy's try, or 0 between tries. `silence` is the time since any got a response.
+    """
+    if len(ages) < _COPIES_MAX:
+        return len(ages)
+    # The oldest try is never replaced, because a slow response is not a lost one.
+    index = sorted(range(len(ages)), key=lambda each: -ages[each])[1]
+    return index if ages[index] > 0 and max(ages[index], silence) >= _STALLED_SECONDS else None
+
+
+def retry_seconds(pauses: int, has_untried: bool, retry_after_ms: float) -> float:
+    """Returns the pause before a copy's next try. `pauses` is the number of its earlier ones."""
+    return 0 if has_untried and not retry_after_ms else backoff_seconds(pauses, retry_after_ms, ceiling=0.2)

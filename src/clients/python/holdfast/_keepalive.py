@@ -1,0 +1,150 @@
+"""One keepalive, from its first try to its first final response.
+
+It runs as up to three concurrent copies, each of which retries at the address that the rotation picks.
+Each has a short-lived thread, so that a losing copy can finish, and keep its connection, in the background.
+"""
+
+from __future__ import annotations
+
+import math
+import socket
+import threading
+import time
+from typing import Callable
+
+from ._classify import Reply, Unusable, Verdict
+from ._concurrency import start_thread
+from ._copies import hedge_seconds, next_copy, retry_seconds
+from ._endpoints import explain_failure
+from ._errors import HoldfastError
+from ._keepalive_routes import BACKGROUND_SECONDS, KeepAlive, KeepAliveRoutes, redirect_target
+from ._transport import Abandoned
+
+_STOP_CHECK_SECONDS = 0.1
+
+
+class _Copy:
+    def __init__(self) -> None:
+        self.pending_at = ""  # Empty between tries.
+        self.since = 0.0
+        self.is_overdue = False
+        self.abandon_at = math.inf
+
+
+class KeepAliveCall:
+    def __init__(
+        self,
+        routes: KeepAliveRoutes,
+        keepalive: KeepAlive,
+        lease_left: float,
+        on_failure: Callable[[str, str], None],
+    ) -> None:
+        """`on_failure` receives the address and result of each try that has failed or is overdue."""
+        self._routes, self._keepalive, self._on_failure = routes, keepalive, on_failure
+        self._end = time.monotonic() + lease_left
+        self._copies: list[_Copy] = []  # Other threads read the list, so it is replaced, never modified.
+        self._started: list[str] = []
+        self._responded_at = -math.inf
+        self._replies: list[tuple[str, Reply]] = []  # The first one counts.
+        self._done = threading.Event()
+
+    def run(self) -> Reply:
+        try:
+            while not self._is_over():
+                pause = hedge_seconds(self._left())
+                hedge_at = time.monotonic() + pause
+                self._hedge(0.9 * pause)
+                self._sleep(hedge_at - time.monotonic())
+        finally:
+            self._done.set()
+            for copy in self._copies:
+                copy.abandon_at = time.monotonic() + BACKGROUND_SECONDS
+        if not self._replies:
+            raise HoldfastError("unavailable", "no node renewed the session")
+        origin, reply = self._replies[0]
+        if reply.status == 200:
+            for slower in {each.pending_at for each in self._copies if each.is_overdue} - {origin, ""}:
+                self._routes.record_overtaken(slower)
+            self._routes.maybe_grow(self._keepalive)
+        return reply
+
+    def _hedge(self, overdue_after: float) -> None:
+        now, ages = time.monotonic(), []
+        for copy in self._copies:
+            origin = copy.pending_at
+            ages.append(now - copy.since if origin else 0)
+            if ages[-1] >= overdue_after:
+                copy.is_overdue = True
+                self._routes.record_overdue(origin, copy.since)
+                self._on_failure(origin, "no response")
+        if self._copies:
+            self._routes.probe_others()
+        index = next_copy(ages, now - self._responded_at)
+        if index is not None:
+            self._start_copy(index)
+
+    def _start_copy(self, index: int) -> None:
+        copy, others = _Copy(), list(self._copies)
+        if index < len(others):
+            others.pop(index).abandon_at = -math.inf
+        self._copies = [*others, copy]
+        try:
+            start_thread(lambda: self._retry(copy), "keepalive")
+        except RuntimeError:  # The interpreter is exiting, or is out of threads. This thread sends the copy.
+            if len(self._routes.candidates()) > 1:  # It must get back to trying another node.
+                copy.abandon_at = time.monotonic() + self._left() / 2
+            self._retry(copy)
+            self._copies = others
+
+    def _retry(self, copy: _Copy) -> None:
+        pauses = 0
+        while not self._is_over() and time.monotonic() < copy.abandon_at:
+            origin = self._routes.pick(self._started, [each.pending_at for each in self._copies])
+            self._started.append(origin)
+            reply = self._try(copy, origin)
+            if reply is not None and reply.verdict is Verdict.FINAL:
+                self._replies.append((origin, reply))
+                self._done.set()
+                return
+            has_untried = any(each not in self._started for each in self._routes.candidates())
+            pause = retry_seconds(pauses, has_untried, reply.body.get("retryAfterMs", 0) if reply else 0)
+            pauses += pause > 0
+            self._sleep(pause)
+
+    def _try(self, copy: _Copy, origin: str) -> Reply | None:
+        def stop() -> bool:
+            return self._keepalive.stop() or time.monotonic() >= copy.abandon_at
+
+        copy.since, copy.pending_at, copy.is_overdue = time.monotonic(), origin, False
+        reply = None
+        try:
+            reply = self._routes.send(origin, self._keepalive._replace(stop=stop), self._left())
+            self._responded_at, failure = time.monotonic(), _describe_failure(reply)
+        except (Abandoned, socket.timeout):
+            failure = "no response"
+        except Exception as error:  # Also from a token function. No failure ends the lease.
+            failure = explain_failure(origin, error)[0]
+            if isinstance(error, Unusable):
+                self._responded_at = time.monotonic()
+        copy.pending_at = ""
+        if failure is not None and not self._done.is_set():
+            self._on_failure(origin, failure)
+        return reply
+
+    def _left(self) -> float:
+        return self._end - time.monotonic()
+
+    def _is_over(self) -> bool:
+        return self._done.is_set() or self._keepalive.stop() or self._left() <= 0
+
+    def _sleep(self, seconds: float) -> None:
+        until = time.monotonic() + seconds
+        while not self._is_over() and (left := until - time.monotonic()) > 0:
+            self._done.wait(min(left, _STOP_CHECK_SECONDS))
+
+
+def _describe_failure(reply: Reply) -> str | None:
+    if reply.verdict is Verdict.FINAL and reply.status == 200:
+        return None
+    target = redirect_target(reply)
+    return f"redirect to {target}" if target else str(reply.body.get("detail", f"status {reply.status}"))

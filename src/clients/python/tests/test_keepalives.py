@@ -1,0 +1,191 @@
+"""Tests keepalives and their connections against scripted nodes."""
+
+import contextlib
+import http.server
+import json
+import math
+import socket
+import ssl
+import threading
+import time
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
+
+from holdfast import HoldfastError, _keepalive, _session
+from holdfast._claims import Claim
+from holdfast._handshakes import Handshake, Handshakes
+from holdfast._http import Pool, Request
+from holdfast._nodes import Nodes, SessionNodes
+from holdfast._transport import Abandoned
+
+pytestmark = pytest.mark.pure
+
+
+class Handler(http.server.BaseHTTPRequestHandler):
+    protocol_version = "HTTP/1.1"
+    disable_nagle_algorithm = True
+
+    def do_POST(self):
+        node, status = self.server, 200
+        self.rfile.read(int(self.headers["content-length"]))
+        if "holdfast-pass-on" in self.headers:
+            node.renewals.append(self.connection)
+            status = node.status
+        if node.is_silent:
+            self.rfile.read()
+            return
+        grant = {"sessionRef": "s", "revision": 1, "leaseMs": 60_000, "renewAfterMs": 0}
+        body = json.dumps({**grant, "keepAliveNodes": node.size, "detail": "No leader."}).encode()
+        self.send_response_only(status)
+        self.send_header("holdfast-node", node.url)
+        self.send_header("content-length", str(len(body)))
+        for header in node.headers.items():
+            self.send_header(*header)
+        self.end_headers()
+        with contextlib.suppress(OSError):
+            self.wfile.write(body)
+
+
+class MockNode(http.server.ThreadingHTTPServer):
+    def __init__(self):
+        super().__init__(("127.0.0.1", 0), Handler)
+        self.url = f"http://127.0.0.1:{self.server_port}"
+        self.renewals = []  # The connection of each.
+        self.headers = {}
+        self.size, self.status, self.is_silent = 3, 200, False
+        threading.Thread(target=self.serve_forever, args=(0.02,), daemon=True).start()
+
+    def count_open(self):
+        return sum(each.fileno() >= 0 for each in set(self.renewals))
+
+
+@contextlib.contextmanager
+def mock_cluster(count):
+    mocks = [MockNode() for _ in range(count)]
+    nodes = Nodes([each.url for each in mocks], None, None, None)
+    nodes._discover_at = math.inf
+    yield nodes, mocks
+    nodes.close()
+    for each in mocks:
+        each.shutdown()
+        each.server_close()
+
+
+def until(condition):
+    deadline = time.monotonic() + 30
+    while not condition():
+        assert time.monotonic() < deadline, "the test hangs"
+        time.sleep(0.005)
+
+
+def renew(nodes, times=1, stop=lambda: False):
+    for _ in range(times):
+        assert SessionNodes(nodes).keep_alive("/v1/s:keepalive", {}, 60, stop, lambda *_: None)[0] == 200
+        until(lambda: not nodes._keepalives.get()._is_growing)
+
+
+def test_rotates_through_a_failure_without_a_new_connection():
+    with mock_cluster(3) as (nodes, mocks):
+        renew(nodes, 4)
+        mocks[0].status = 503
+        renew(nodes, 4)
+        assert [len(set(each.renewals)) for each in mocks] == [1, 1, 1]
+        assert nodes._addresses.current is None
+
+
+def test_learns_of_a_new_leader_from_keepalives():
+    with mock_cluster(3) as (nodes, [old, follower, leader]):
+        nodes._addresses.current, follower.headers = old.url, {"holdfast-term": "2"}
+        renew(nodes, 3)
+        assert nodes._addresses.current == follower.url
+        leader.headers = {"holdfast-term": "2", "holdfast-revision": "1"}
+        renew(nodes, 3)
+        assert nodes._addresses.current == leader.url
+
+
+def test_closes_connections_when_the_cluster_asks_for_one_node():
+    with mock_cluster(3) as (nodes, mocks):
+        renew(nodes, 2)
+        assert sum(each.count_open() for each in mocks) == 3
+        for each in mocks:
+            each.size = 1
+        renew(nodes)
+        until(lambda: sum(each.count_open() for each in mocks) == 1)
+
+
+def test_keeps_three_copies_until_the_session_ends(monkeypatch):
+    pauses, stop = iter([0.01] * 6), threading.Event()
+    with mock_cluster(1) as (nodes, [node]), ThreadPoolExecutor() as threads:
+        started = []
+
+        def hedge_seconds(_):
+            until(lambda: len(node.renewals) == len(started))
+            started.append(None)
+            return next(pauses, 60)
+
+        monkeypatch.setattr(_keepalive, "hedge_seconds", hedge_seconds)
+        node.is_silent = True
+        threads.submit(renew, nodes, stop=stop.is_set)
+        until(lambda: len(node.renewals) == 7 and node.count_open() == 3)
+        assert node.renewals[0].fileno() >= 0
+        stop.set()
+        until(lambda: all(each.name != "holdfast-keepalive" for each in threading.enumerate()))
+
+
+def test_renews_when_no_thread_can_start(monkeypatch):
+    def refuse(*_):
+        raise RuntimeError
+
+    monkeypatch.setattr(_keepalive, "start_thread", refuse)
+    with mock_cluster(1) as (nodes, _):
+        renew(nodes)
+
+
+def test_closes_idle_connections_after_a_timeout():
+    with mock_cluster(1) as (nodes, [node]):
+        renew(nodes)
+        assert node.count_open() == 1
+        node.is_silent = True
+        with pytest.raises(HoldfastError):
+            nodes.request("POST", "/v1/other", timeout=0.1)
+        until(lambda: node.count_open() == 0)
+
+
+def test_gives_the_next_handshake_to_a_keepalive():
+    queue, handshakes = Handshakes(), [Handshake(each) for each in (math.inf, math.inf, 60)]
+    for index, each in enumerate(handshakes):
+        each.thread = index
+        queue.add(each)
+    queue.remove(handshakes[0])
+    assert [each.may_start for each in handshakes] == [True, False, True]
+
+
+def test_replaces_a_stalled_handshake_of_another_pool():
+    queues, tls, deadline = {}, ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT), time.monotonic() + 30
+
+    def tick():
+        if time.monotonic() > deadline:
+            raise Abandoned
+
+    with socket.create_server(("127.0.0.1", 0)) as server, ThreadPoolExecutor() as threads:
+        origin = f"https://127.0.0.1:{server.getsockname()[1]}"
+        first = threads.submit(Pool(queues).send, origin, tls, Request("GET", "/", {}), tick)
+        with server.accept()[0]:
+            threads.submit(Pool(queues).send, origin, tls, Request("GET", "/", {}, lease_left=0.3), tick)
+            assert isinstance(first.exception(), socket.timeout)
+        deadline = 0
+    assert queues[origin]._current is None
+
+
+def test_explains_a_lapse(monkeypatch):
+    with mock_cluster(1) as (nodes, [node]):
+        node.status, now, claim = 503, _session.now, Claim("c", is_own=False)
+        session = _session.Session(nodes, {}, "named", threading.Event())
+        session.add(claim)
+        until(lambda: len(node.renewals) > 1 and session._history.wake_at < math.inf)
+        monkeypatch.setattr(_session, "now", lambda: now() + 100)
+        expected = f" s ago; tried {node.url} (No leader); the client was stalled for "
+        assert expected in session.loss_of(claim).message
+        until(lambda: claim.loss)
+        assert expected in claim.loss.message
