@@ -1,6 +1,6 @@
 package holdfast
 
-// How long a request pauses before a retry or a duplicate. The cases are in test/conformance/rules/retries.json.
+// How long a request pauses before a retry. The cases are in test/conformance/rules/retries.json.
 
 import "time"
 
@@ -10,12 +10,16 @@ const (
 )
 
 // backoffPause returns the pause after a failure. pauses is the number of the request's earlier ones.
-func backoffPause(pauses int, ceiling time.Duration, failure response) time.Duration {
-	pause := min((25*time.Millisecond)<<min(pauses, 16), ceiling)
-	if failure.Code == "overloaded" {
-		return max(pause, min(2*time.Second, milliseconds(failure.RetryAfterMs)))
+func backoffPause(pauses int, ceiling, retryAfter time.Duration) time.Duration {
+	return max(min((25*time.Millisecond)<<min(pauses, 16), ceiling), min(2*time.Second, retryAfter))
+}
+
+// requestedPause returns the retryAfterMs to obey. Most elections take less than a second, and nothing wakes a request when one ends.
+func requestedPause(failure response, failingFor time.Duration) time.Duration {
+	if failure.Code != "overloaded" && failingFor < time.Second {
+		return 0
 	}
-	return pause
+	return milliseconds(failure.RetryAfterMs)
 }
 
 // mayFailFast reports whether refused connections may end a request before its timeout. See outages.json.
@@ -29,6 +33,3 @@ func backoffCeiling(elapsed time.Duration) time.Duration {
 	}
 	return time.Second
 }
-
-// hedgePause returns the time until the next duplicate of a keepalive.
-func hedgePause(left time.Duration) time.Duration { return max(left/3, 500*time.Millisecond) }

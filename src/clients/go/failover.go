@@ -28,13 +28,9 @@ func (n *nodes) attempt(ctx context.Context, origin string, r request, timeout t
 	defer abandon(nil)
 	n.mutex.Lock()
 	slow := &slowAttempt{origin: origin, term: n.term, abandon: abandon}
-	r.passOn = r.passOn || n.detour != nil
+	r.passOn = n.detour != nil
 	n.mutex.Unlock()
-	delay := slowAfter
-	if r.isRenewal { // The leader batches keepalives for up to 250 ms, and idle holders must not all start to poll.
-		delay = min(time.Second, timeout/2)
-	}
-	timer := time.AfterFunc(delay, func() { n.addSlow(slow) })
+	timer := time.AfterFunc(slowAfter, func() { n.addSlow(slow) })
 	result, err := n.exchange(ctx, origin, r, timeout)
 	if !timer.Stop() {
 		n.removeSlow(slow)

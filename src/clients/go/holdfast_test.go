@@ -287,7 +287,7 @@ func TestAloneSaysThatNobodyHeardOfAnUnlock(t *testing.T) {
 			leader.ServeHTTP(w, r)
 			return
 		}
-		lock.session.end(errPaused)
+		lock.session.end(&lapseError{})
 		<-r.Context().Done()
 	})
 	lock = mustLock(t, newClient(t, Options{Endpoints: []string{server.URL}}), "unheard")

@@ -139,5 +139,6 @@ func (n *nodes) maybeAdopt(reports *survey) {
 	n.cluster.replace()
 	n.cluster, n.firstIDs, n.routes, n.detour = newIdentity(next), reports.ids, map[string]*route{}, nil
 	n.known, n.members, n.leader, n.term = n.given, nil, "", 0
+	n.followed, n.preferred = "", ""
 	signal(n.rediscover)
 }

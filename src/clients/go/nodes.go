@@ -2,6 +2,7 @@ package holdfast
 
 import (
 	"context"
+	"hash/maphash"
 	"os"
 	"slices"
 	"strings"
@@ -35,6 +36,7 @@ type nodes struct {
 	servedAt     time.Time // When a short request last completed.
 	slow         map[*slowAttempt]struct{}
 	stopWatch    context.CancelFunc // Set while slow is not empty.
+	keepAliveRoutes
 
 	cluster  *identity
 	firstIDs map[string]string // The cluster ID that each given endpoint reported first.
@@ -52,6 +54,7 @@ func newNodes(options Options) (*nodes, error) {
 		routes: map[string]*route{}, slow: map[*slowAttempt]struct{}{}, cluster: newIdentity(""), firstIDs: map[string]string{},
 	}
 	n.background, n.stopBackground = context.WithCancel(context.Background())
+	n.order = maphash.MakeSeed()
 	if !n.hasTimeout {
 		n.timeout = defaultTimeout
 	}
@@ -104,17 +107,6 @@ func (n *nodes) fallBackToHTTP() bool {
 		n.given, n.known, n.leader = n.plain, n.plain, ""
 	}
 	return n.plain != nil
-}
-
-// hedgeTarget returns the node at which the nth duplicate of a request starts, or "" for the original.
-func (n *nodes) hedgeTarget(hedge int) string {
-	if hedge == 0 {
-		return ""
-	}
-	n.mutex.Lock()
-	defer n.mutex.Unlock()
-	candidates := n.candidates()
-	return candidates[(slices.Index(candidates, n.leader)+hedge)%len(candidates)]
 }
 
 // followConfiguration triggers discovery unless the known members are those of this configuration.

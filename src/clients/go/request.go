@@ -8,7 +8,6 @@ import (
 	"net"
 	"net/http"
 	"slices"
-	"sync"
 	"syscall"
 	"time"
 )
@@ -24,7 +23,6 @@ type request struct {
 	isRenewal    bool
 	isProbe      bool      // Its connection is not kept.
 	passOn       bool      // A follower must proxy it to the leader.
-	hedge        int       // Set for a duplicate of a request that is still in flight: the nth starts at the nth next node.
 	cluster      *identity // Set for a request of a session, which no other cluster may serve.
 }
 
@@ -34,6 +32,7 @@ func (r request) isCall() bool { return r.held == 0 && !r.isRenewal && !r.isDire
 // retries is the state of one request across its attempts.
 type retries struct {
 	begun, end  time.Time
+	firstPause  time.Time
 	pauses      int
 	redirects   int
 	failure     error           // The most informative failure so far.
@@ -41,43 +40,6 @@ type retries struct {
 	isPermanent map[string]bool // Endpoints that will always fail in the same way.
 	hasNewToken bool            // The token was replaced since the last failure.
 	hasListener bool            // Some endpoint has done more than refuse the connection.
-}
-
-// hedged keeps the request in flight for its whole timeout, because a slow response is not a lost one. Whenever a third of the remaining
-// time has passed, a duplicate goes to another node. The first result counts.
-func (n *nodes) hedged(ctx context.Context, r request) (response, error) {
-	type outcome struct {
-		response
-		err error
-	}
-	var all sync.WaitGroup
-	defer all.Wait()
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	first := make(chan outcome, 1)
-	for ; ; r.hedge, r.passOn = r.hedge+1, true {
-		all.Add(1)
-		go func(r request) {
-			defer all.Done()
-			if result, err := n.request(ctx, r); r.hedge == 0 || result.verdict == final {
-				select {
-				case first <- outcome{result, err}:
-				default:
-				}
-			}
-		}(r)
-		pause := hedgePause(r.timeout)
-		timer := time.NewTimer(pause)
-		if r.timeout -= pause; r.timeout <= 0 {
-			timer.Stop()
-		}
-		select {
-		case o := <-first:
-			timer.Stop()
-			return o.response, o.err
-		case <-timer.C:
-		}
-	}
 }
 
 // request retries the request, unchanged, until a response is final. It follows redirects, and tries another node after a failure. A rejection
@@ -109,7 +71,7 @@ func (n *nodes) retry(ctx context.Context, r request) (response, error) {
 	}
 	now := time.Now()
 	state := retries{begun: now, end: now.Add(r.timeout + r.held), tried: map[string]bool{}, isPermanent: map[string]bool{}}
-	for next := n.hedgeTarget(r.hedge); ; {
+	for next := ""; ; {
 		if r.cluster != nil && r.cluster.ctx.Err() != nil {
 			return response{verdict: final, status: http.StatusGone, Code: "session-expired", Detail: replacedDetail}, replacedError()
 		}
@@ -120,10 +82,7 @@ func (n *nodes) retry(ctx context.Context, r request) (response, error) {
 		if next = ""; origin == "" {
 			origin = n.pick(state.tried)
 		}
-		timeout := time.Until(state.end)
-		if !r.isRenewal {
-			timeout = min(timeout, attemptTimeout+r.held)
-		}
+		timeout := min(time.Until(state.end), attemptTimeout+r.held)
 		result, err := n.attempt(ctx, origin, r, max(100*time.Millisecond, timeout))
 		n.returnSlot(r, result.verdict == final)
 		switch {
@@ -200,14 +159,20 @@ func (n *nodes) finish(origin string, r request, result response, isRetried bool
 		leader = ""
 	}
 	n.recordResponse(origin, leader, result.term)
-	if result.isRetried = isRetried; result.status < 300 {
-		return result, nil
+	result.isRetried = isRetried
+	return result, result.rejection()
+}
+
+// rejection returns the *Error for a final response, or nil for a success.
+func (r response) rejection() error {
+	if r.status < 300 {
+		return nil
 	}
-	rejection := &Error{Code: result.Code, Reason: result.Reason, Detail: result.Detail, Holder: result.blocker()}
+	rejection := &Error{Code: r.Code, Reason: r.Reason, Detail: r.Detail, Holder: r.blocker()}
 	if rejection.Reason == "" {
-		rejection.Reason = result.Ended.session.Reason
+		rejection.Reason = r.Ended.session.Reason
 	}
-	return result, rejection
+	return rejection
 }
 
 // takeSlot waits until a short request may be sent. Time in this queue counts toward the timeout only while no request completes.
@@ -276,7 +241,10 @@ func (s *retries) recordFailure(origin string, result response, err error) time.
 	if errors.Is(err, errAbandoned) {
 		return 0
 	}
-	pause := backoffPause(s.pauses, backoffCeiling(time.Since(s.begun)), result)
+	if s.pauses == 0 {
+		s.firstPause = time.Now()
+	}
+	pause := backoffPause(s.pauses, backoffCeiling(time.Since(s.begun)), requestedPause(result, time.Since(s.firstPause)))
 	s.pauses++
 	return pause
 }

@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -88,20 +89,59 @@ var rules = map[string]rule{
 	}),
 
 	"retries/backoff": ruleOf(func(given struct{ Pauses, CeilingMs, RetryAfterMs int64 }) object {
-		var failure response
-		if given.RetryAfterMs > 0 {
-			failure = response{Code: "overloaded", RetryAfterMs: given.RetryAfterMs}
-		}
-		return object{"pauseMs": backoffPause(int(given.Pauses), milliseconds(given.CeilingMs), failure).Milliseconds()}
+		return object{"pauseMs": backoffPause(int(given.Pauses), milliseconds(given.CeilingMs), milliseconds(given.RetryAfterMs)).Milliseconds()}
 	}),
 	"retries/permanent": ruleOf(func(given givenResponse) object {
 		return object{"isPermanent": given.classified().isPermanent()}
 	}),
-	"retries/hedge": ruleOf(func(given struct{ LeftMs int64 }) object {
-		return object{"pauseMs": hedgePause(milliseconds(given.LeftMs)).Milliseconds()}
-	}),
 	"retries/limits": ruleOf(func(struct{}) object {
 		return object{"timeoutMs": defaultTimeout.Milliseconds(), "redirectsMax": redirectsMax}
+	}),
+
+	"keepalives/rotation": ruleOf(runRotation),
+	"keepalives/hedge": ruleOf(func(given struct{ LeftMs int64 }) object {
+		return object{"pauseMs": hedgePause(milliseconds(given.LeftMs)).Milliseconds()}
+	}),
+	"keepalives/copies": ruleOf(func(given struct {
+		PendingMs []int64
+		SilentMs  *int64
+	}) object {
+		ages, silence := []time.Duration{}, time.Since(time.Time{})
+		for _, age := range given.PendingMs {
+			ages = append(ages, milliseconds(age))
+		}
+		if given.SilentMs != nil {
+			silence = milliseconds(*given.SilentMs)
+		}
+		if index, ok := nextCopy(ages, silence); !ok {
+			return object{"action": "wait"}
+		} else if index < len(ages) {
+			return object{"action": "replace", "copy": index}
+		}
+		return object{"action": "add"}
+	}),
+	"keepalives/retry": ruleOf(func(given struct {
+		Pauses, RetryAfterMs int64
+		HasUntried           bool
+	}) object {
+		return object{"pauseMs": copyPause(int(given.Pauses), given.HasUntried, milliseconds(given.RetryAfterMs)).Milliseconds()}
+	}),
+	"keepalives/handshake": ruleOf(func(given struct {
+		IsReplacement bool
+		LeaseLeftMs   int64
+	}) object {
+		return object{"stalledMs": handshakeStalledAfter(given.IsReplacement, milliseconds(given.LeaseLeftMs)).Milliseconds()}
+	}),
+	"keepalives/lapse": ruleOf(func(given struct {
+		RenewedAgoMs, StalledMs int64
+		Tries                   []struct{ Address, Result string }
+	}) object {
+		history := renewalHistory{tries: map[string]string{}}
+		for _, try := range given.Tries {
+			history.tries[try.Address] = try.Result
+		}
+		history.recordTimer(0, milliseconds(given.StalledMs))
+		return object{"text": history.explain(milliseconds(given.RenewedAgoMs))}
 	}),
 
 	"leases/lease": ruleOf(func(given struct {
@@ -190,7 +230,45 @@ var rules = map[string]rule{
 	}),
 }
 
+func runRotation(given givenRotation) object {
+	var r rotation
+	chosen, closed := []any{}, []string{}
+	for _, step := range given.Steps {
+		switch now := time.UnixMilli(step.NowMs); step.Do {
+		case "pick":
+			started := map[string]int{}
+			for _, address := range step.Started {
+				started[address]++
+			}
+			chosen = append(chosen, r.pick(given.Candidates, started, step.Pending))
+		case "grow":
+			if address := r.grow(given.Candidates, now); address != "" {
+				chosen = append(chosen, address)
+			} else {
+				chosen = append(chosen, nil)
+			}
+		case "renewed":
+			closed = append(closed, r.recordRenewal(step.Address, step.Node, step.KeepAliveNodes)...)
+		case "responded":
+			r.recordFailure(step.Address, stateResponded, now)
+		case "failed":
+			r.recordFailure(step.Address, stateFailed, now)
+		}
+	}
+	slices.Sort(closed)
+	return object{"chosen": chosen, "closed": closed}
+}
+
 type (
+	givenRotation struct {
+		Candidates []string
+		Steps      []struct {
+			Do, Address, Node string
+			Started, Pending  []string
+			KeepAliveNodes    int
+			NowMs             int64
+		}
+	}
 	givenGrant   struct{ SentAtMs, ReceivedAtMs, LeaseMs, RenewAfterMs int64 }
 	givenRevoke  struct{ SentAtMs, LeftMs int64 }
 	givenSample  struct{ MonotonicMs, WallMs int64 }

@@ -9,11 +9,7 @@ import (
 	"time"
 )
 
-var (
-	// errPaused is why a lease ends although no renewal has failed.
-	errPaused  = errors.New("the process was paused, or no node responded")
-	errMaxHold = &termination{"max-hold", "its maximum hold time elapsed"}
-)
+var errMaxHold = &termination{"max-hold", "its maximum hold time elapsed"}
 
 // session is one session in the cluster. One goroutine renews it, and another enforces its deadlines (Guarantees §1, rule 9).
 type session struct {
@@ -25,10 +21,13 @@ type session struct {
 	wake    chan struct{} // Signals a new deadline.
 	renew   chan struct{} // Requests an early renewal.
 
+	isLogging atomic.Bool
+
 	mutex       sync.Mutex
 	lease       lease
-	failure     error    // Why the last renewal failed.
-	renewal     response // The last renewal, which was sent at renewalSent.
+	history     renewalHistory
+	checkDue    time.Duration // When the deadlines should next be checked.
+	renewal     response      // The last renewal, which was sent at renewalSent.
 	renewalSent time.Duration
 	claims      int64
 	acks        []int64
@@ -81,7 +80,7 @@ func (c *Client) startSession(id string, cluster *identity, sent time.Duration, 
 	s := &session{
 		client: c, id: id, ref: opened.SessionRef, cluster: cluster,
 		wake: make(chan struct{}, 1), renew: make(chan struct{}, 1),
-		lease: leaseOf(sent, opened), failure: errPaused,
+		lease: leaseOf(sent, opened), history: renewalHistory{renewedAt: sent, tries: map[string]string{}}, checkDue: c.clock.now(),
 		locks: map[*Lock]struct{}{}, pending: map[string]*Lock{}, reported: map[string]error{},
 		waiters: waiters{waiting: map[*Lock]struct{}{}},
 	}
@@ -168,10 +167,11 @@ func (s *session) isLive() bool {
 
 // isLiveLocked ends the session if its lease has run out, or its cluster was replaced.
 func (s *session) isLiveLocked(now time.Duration) bool {
+	s.history.recordTimer(s.checkDue, now)
 	if s.ctx.Err() == nil && s.cluster.ctx.Err() != nil {
 		s.endLocked(replacedError())
 	} else if s.ctx.Err() == nil && !s.lease.isValid(now) {
-		s.endLocked(fmt.Errorf("the session was not renewed in time: %w", s.failure))
+		s.endLocked(&lapseError{s.history.explain(now), s.history.failure})
 	}
 	return s.ctx.Err() == nil
 }
@@ -202,23 +202,18 @@ func (s *session) checkDeadlines() time.Duration {
 			next = min(next, l.until)
 		}
 	}
+	s.checkDue = next
 	return next - now
 }
 
 // keepAlive renews the session, first at the time due. A failed renewal does not end the lease; only the clock does.
 func (s *session) keepAlive(due time.Duration) {
 	var seen int64
-	var isLogging atomic.Bool
 	for sleepUnless(s.ctx, due-s.client.clock.now(), s.renew) {
 		sent := s.client.clock.now()
 		renewal, err := s.sendRenewal(s.ctx, seen)
 		if err != nil {
-			if s.ctx.Err() == nil && !isLogging.Swap(true) { // The application's log handler may block.
-				go func() {
-					defer isLogging.Store(false)
-					s.client.warn(s.ctx, "holdfast: session renewal failed, retrying", err)
-				}()
-			}
+			s.logFailure(err)
 			due = s.client.clock.now() + retryPause/2
 			continue
 		}
@@ -226,6 +221,16 @@ func (s *session) keepAlive(due time.Duration) {
 		if upTo := s.acknowledgeable(renewal); upTo > seen {
 			seen, due = upTo, 0 // Other clients are blocked until the acknowledgment arrives.
 		}
+	}
+}
+
+// logFailure uses another goroutine, because the application's log handler may block.
+func (s *session) logFailure(err error) {
+	if s.ctx.Err() == nil && !s.isLogging.Swap(true) {
+		go func() {
+			defer s.isLogging.Store(false)
+			s.client.warn(s.ctx, "holdfast: session renewal failed, retrying", err)
+		}()
 	}
 }
 
@@ -246,7 +251,16 @@ func (s *session) sendRenewal(ctx context.Context, seen int64) (response, error)
 	s.mutex.Unlock()
 	r := request{method: "POST", path: "/v1/sessions/" + s.id + ":keepalive", timeout: timeout, isRenewal: true, cluster: s.cluster}
 	r.body = map[string]any{"seen": seen}
-	renewal, err := s.client.nodes.hedged(ctx, r)
+	var logOnce sync.Once
+	renewal, err := s.client.nodes.keepAlive(ctx, s.ctx, r, func(address string, why error) {
+		failure := fmt.Errorf("%w: %s: %w", ErrUnavailable, address, why)
+		if s.client.clock.now()-sent > timeout/2 { // An ordinary failover deserves no warning.
+			logOnce.Do(func() { s.logFailure(failure) })
+		}
+		s.mutex.Lock()
+		defer s.mutex.Unlock()
+		s.history.tries[address], s.history.failure = why.Error(), failure
+	})
 	if index := renewal.ConfigurationIndex; index != nil {
 		s.client.nodes.followConfiguration(*index)
 	}
@@ -259,9 +273,10 @@ func (s *session) sendRenewal(ctx context.Context, seen int64) (response, error)
 	case renewal.Code != "" && isSessionOver(err): // Without a response, err may wrap the loss of another session's lock.
 		s.endLocked(err)
 	case err != nil && ctx.Err() == nil:
-		s.failure = err
+		s.history.failure = err
 	case err == nil:
-		s.lease, s.failure = s.lease.renewed(leaseOf(sent, renewal), now), errPaused
+		s.history.recordRenewal(sent)
+		s.lease = s.lease.renewed(leaseOf(sent, renewal), now)
 		s.renewal, s.renewalSent = renewal, sent
 		for l := range s.locks {
 			s.applyRenewal(l)

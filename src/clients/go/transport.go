@@ -8,7 +8,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"net"
 	"net/http"
 	"net/url"
@@ -25,7 +24,7 @@ const (
 	callsMax = 16
 	// attemptTimeout allows for a name lookup, which takes 5 s if a DNS server is down.
 	attemptTimeout = 6 * time.Second
-	// handshakeTimeout only frees a connection whose request has long given up.
+	// handshakeTimeout only frees a connection whose request was served by another.
 	handshakeTimeout = 30 * time.Second
 )
 
@@ -35,6 +34,8 @@ type transport struct {
 	tokenFile, caFile      string
 	tls                    *tls.Config
 	dialer                 dialer
+	connections            connections
+	handshakes             sync.Map    // A *handshakes for each host and port.
 	isAnonymous            atomic.Bool // Set if no token may be sent.
 	tokenFunc              func(context.Context) (string, error)
 
@@ -65,10 +66,11 @@ func (t *transport) configure(options Options) error {
 	pool := func(limit int) *http.Transport {
 		// Proxy settings in the environment are ignored, because redirects name the nodes themselves.
 		return &http.Transport{
-			DialContext: t.dialer.dial, DialTLSContext: t.dialTLS,
+			DialContext: t.dialPlain, DialTLSContext: t.dialTLS,
 			IdleConnTimeout: time.Minute, MaxIdleConnsPerHost: callsMax, MaxConnsPerHost: limit,
 		}
 	}
+	t.connections.open = map[*connection]struct{}{}
 	t.calls, t.polls, t.renewals = pool(2*callsMax), pool(0), pool(0)
 	return errors.Join(t.readToken(), t.readCA())
 }
@@ -79,7 +81,26 @@ func (t *transport) closeIdleConnections() {
 	}
 }
 
-func (t *transport) dialTLS(ctx context.Context, network, address string) (net.Conn, error) {
+func (t *transport) dialPlain(ctx context.Context, network, address string) (net.Conn, error) {
+	conn, err := t.dialer.dial(ctx, network, address)
+	if err != nil {
+		return nil, err
+	}
+	plain := t.connections.track(conn, demandIn(ctx).origin)
+	plain.addUsers(-1, demandIn(ctx))
+	return plain, nil
+}
+
+func (t *transport) dialTLS(ctx context.Context, network, address string) (secure net.Conn, err error) {
+	queue, _ := t.handshakes.LoadOrStore(address, &handshakes{})
+	err = queue.(*handshakes).run(ctx, demandIn(ctx), func(ctx context.Context) (err error) {
+		secure, err = t.connectTLS(ctx, network, address)
+		return err
+	})
+	return secure, err
+}
+
+func (t *transport) connectTLS(ctx context.Context, network, address string) (net.Conn, error) {
 	_ = t.readCA()
 	config := t.tls.Clone()
 	t.credentials.Lock()
@@ -88,10 +109,12 @@ func (t *transport) dialTLS(ctx context.Context, network, address string) (net.C
 	if config.ServerName == "" {
 		config.ServerName, _, _ = net.SplitHostPort(address)
 	}
-	plain, err := t.dialer.dial(ctx, network, address)
+	conn, err := t.dialer.dial(ctx, network, address)
 	if err != nil {
 		return nil, err
 	}
+	plain := t.connections.track(conn, demandIn(ctx).origin)
+	defer plain.addUsers(-1, demandIn(ctx))
 	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
 	defer cancel()
 	secure := tls.Client(plain, config)
@@ -111,8 +134,6 @@ func lacksTLS(err error) bool {
 func (t *transport) send(ctx context.Context, base string, r request, clusterID, token string, timeout time.Duration) (response, error) {
 	var result response
 	var err error
-	ctx, cancel := context.WithTimeout(ctx, timeout)
-	defer cancel()
 	var body []byte
 	if r.body != nil {
 		if body, err = json.Marshal(r.body); err != nil {
@@ -130,7 +151,7 @@ func (t *transport) send(ctx context.Context, base string, r request, clusterID,
 	if t.isAnonymous.Load() {
 		delete(headers, "Holdfast-Token")
 	}
-	if r.passOn {
+	if r.passOn || r.isRenewal {
 		headers["Holdfast-Pass-On"] = "yes"
 	}
 	for name, value := range headers {
@@ -138,20 +159,37 @@ func (t *transport) send(ctx context.Context, base string, r request, clusterID,
 			message.Header.Set(name, value)
 		}
 	}
+	return t.sendMessage(message, r, timeout)
+}
+
+func (t *transport) sendMessage(message *http.Request, r request, timeout time.Duration) (response, error) {
+	ctx, cancel := context.WithCancelCause(message.Context())
+	defer cancel(nil)
+	sent, timer := time.Now(), time.AfterFunc(timeout, func() { cancel(context.DeadlineExceeded) })
+	defer timer.Stop()
+	d := &demand{origin: message.URL.Scheme + "://" + message.URL.Host, priority: forCall, restartTimeout: func() { timer.Reset(timeout) }}
+	d.wanted, d.abandon = context.WithCancel(context.Background())
 	pool := t.polls
-	if r.isRenewal {
-		pool = t.renewals
-	} else if r.isCall() {
+	switch {
+	case r.isRenewal:
+		pool, d.priority, d.leaseLeft = t.renewals, forKeepAlive, timeout
+	case r.isCall():
 		pool = t.calls
+	case r.held > 0:
+		d.priority = forPoll
 	}
-	received, err := pool.RoundTrip(message)
+	received, text, err := t.connections.roundTrip(pool, message.WithContext(ctx), d)
 	if err != nil {
-		return result, err
-	}
-	defer received.Body.Close()
-	text, err := io.ReadAll(received.Body)
-	if err != nil {
-		return result, err
+		d.abandon()
+		isLate := ctx.Err() != nil && message.Context().Err() == nil
+		if isLate {
+			err = context.DeadlineExceeded
+		}
+		// The caller's own deadline counts only if the node has had time to respond.
+		if isLate || ctx.Err() == context.DeadlineExceeded && time.Since(sent) > r.held+slowAfter {
+			t.connections.closeSilent(d.origin, sent)
+		}
+		return response{}, err
 	}
 	if received.StatusCode == http.StatusMisdirectedRequest {
 		pool.CloseIdleConnections() // A TCP load balancer may pick a better backend for the next one.
@@ -169,6 +207,7 @@ func decodeResponse(status int, header http.Header, body []byte) (response, erro
 		return response{}, fmt.Errorf("the response is not JSON: %w", err)
 	}
 	result.cluster = header.Get("Holdfast-Cluster")
+	result.isProxied = header.Get("Holdfast-Revision") == ""
 	result.term, _ = strconv.ParseInt(header.Get("Holdfast-Term"), 10, 64)
 	return result, nil
 }

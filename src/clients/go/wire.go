@@ -12,6 +12,7 @@ type response struct {
 	location      string
 	term          int64  // From the Holdfast-Term header, or 0.
 	node, cluster string // From the Holdfast-Node and Holdfast-Cluster headers.
+	isProxied     bool   // It has no Holdfast-Revision header.
 
 	verdict     verdict
 	needsToken  bool
@@ -34,6 +35,7 @@ type response struct {
 	LeaseMs, RenewAfterMs int64
 	Ended                 endedView
 	Revokes               []revokeView
+	KeepAliveNodes        int
 	ConfigurationIndex    *int64
 
 	// Long polls.

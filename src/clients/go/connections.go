@@ -1,0 +1,127 @@
+package holdfast
+
+import (
+	"context"
+	"crypto/tls"
+	"io"
+	"net"
+	"net/http"
+	"net/http/httptrace"
+	"sync"
+	"time"
+)
+
+// connections tracks the connections of all pools, because net/http cannot close only the idle ones to one node.
+type connections struct {
+	mutex sync.Mutex
+	open  map[*connection]struct{}
+}
+
+// connection is a TCP connection. The mutex of its owner guards the last three fields.
+type connection struct {
+	net.Conn
+	owner       *connections
+	origin      string
+	users       int // The next request may get it just before the last one has returned.
+	usedAt      time.Time
+	isKeepAlive bool
+}
+
+// demand describes a request to the dial that it causes, which net/http runs on another goroutine and may let outlive the request.
+type demand struct {
+	origin         string
+	priority       priority
+	leaseLeft      time.Duration   // 0 unless the request is a keepalive.
+	wanted         context.Context // Ends if the request fails. After a success, a handshake in flight completes for the next one.
+	abandon        context.CancelFunc
+	restartTimeout func()
+
+	mutex     sync.Mutex
+	connected chan struct{} // Renewed if net/http retries on another connection.
+}
+
+type demandKey struct{}
+
+func demandIn(ctx context.Context) *demand { return ctx.Value(demandKey{}).(*demand) }
+
+// nextConnection returns a channel that is closed once the request has a connection, such as one that has become idle.
+func (d *demand) nextConnection() chan struct{} {
+	d.mutex.Lock()
+	defer d.mutex.Unlock()
+	return d.connected
+}
+
+// roundTrip returns the response with its whole body.
+func (all *connections) roundTrip(pool *http.Transport, message *http.Request, d *demand) (*http.Response, []byte, error) {
+	var used *connection
+	ctx := httptrace.WithClientTrace(context.WithValue(message.Context(), demandKey{}, d), &httptrace.ClientTrace{
+		GetConn: func(string) {
+			d.mutex.Lock()
+			defer d.mutex.Unlock()
+			d.connected = make(chan struct{})
+		},
+		GotConn: func(info httptrace.GotConnInfo) {
+			if secure, ok := info.Conn.(*tls.Conn); ok {
+				info.Conn = secure.NetConn()
+			}
+			used = info.Conn.(*connection)
+			used.addUsers(1, d)
+			close(d.nextConnection())
+		},
+	})
+	received, err := pool.RoundTrip(message.WithContext(ctx))
+	if used != nil {
+		defer used.addUsers(-1, d)
+	}
+	if err != nil {
+		return nil, nil, err
+	}
+	defer received.Body.Close()
+	body, err := io.ReadAll(received.Body)
+	return received, body, err
+}
+
+// track returns a connection whose only user is the dial.
+func (all *connections) track(conn net.Conn, origin string) *connection {
+	c := &connection{Conn: conn, owner: all, origin: origin, users: 1}
+	all.mutex.Lock()
+	defer all.mutex.Unlock()
+	all.open[c] = struct{}{}
+	return c
+}
+
+// closeSilent follows a timeout. It closes the idle connections that have not worked since that request was sent, as they may be dead too.
+func (all *connections) closeSilent(address string, sent time.Time) {
+	all.closeIdle(address, func(c *connection) bool { return !c.usedAt.After(sent) })
+}
+
+func (all *connections) closeKeepAlives(addresses []string) {
+	for _, address := range addresses {
+		all.closeIdle(address, func(c *connection) bool { return c.isKeepAlive })
+	}
+}
+
+func (all *connections) closeIdle(address string, matches func(*connection) bool) {
+	origin, _ := addressOf(address)
+	all.mutex.Lock()
+	defer all.mutex.Unlock()
+	for c := range all.open {
+		if c.origin == origin && c.users == 0 && matches(c) {
+			delete(all.open, c)
+			_ = c.Conn.Close() // Its pool is reading from it, and so notices.
+		}
+	}
+}
+
+func (c *connection) addUsers(count int, d *demand) {
+	c.owner.mutex.Lock()
+	defer c.owner.mutex.Unlock()
+	c.users, c.usedAt, c.isKeepAlive = c.users+count, time.Now(), d.priority == forKeepAlive
+}
+
+func (c *connection) Close() error {
+	c.owner.mutex.Lock()
+	delete(c.owner.open, c)
+	c.owner.mutex.Unlock()
+	return c.Conn.Close()
+}
