@@ -10,8 +10,10 @@ import java.net.Socket;
 import java.util.List;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.function.UnaryOperator;
+import java.util.regex.Matcher;
+import java.util.regex.Pattern;
 
-/** A server on loopback that responds with scripted bytes to requests without a body. */
+/** A server on loopback that responds with scripted bytes. It ignores request bodies. */
 final class MockNode implements AutoCloseable {
   static final String HOLDERS = "{\"holders\":[{\"label\":\"a\",\"fence\":7}]}";
   static final String NODE = "Holdfast-Node: n1\r\n";
@@ -85,6 +87,8 @@ final class MockNode implements AutoCloseable {
         in.readNBytes((header[2] & 0xff) << 8 | header[3] & 0xff);
         return HANDSHAKE;
       } else if (head.append((char) next).indexOf("\r\n\r\n") >= 0) {
+        Matcher length = Pattern.compile("Content-Length: (\\d+)").matcher(head);
+        in.readNBytes(length.find() ? Integer.parseInt(length.group(1)) : 0);
         return head.toString();
       }
     }

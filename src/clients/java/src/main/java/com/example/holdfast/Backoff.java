@@ -1,13 +1,17 @@
 package com.example.holdfast;
 
-/** How long a request pauses before a retry or a duplicate. See test/conformance/rules/retries.json. */
+/** How long a request pauses before a retry. See test/conformance/rules/retries.json. */
 final class Backoff {
   private Backoff() {}
 
   /** Returns the pause after a failure, given the number of the request's earlier pauses. */
-  static long pauseMs(int pauses, long ceilingMs, Response failure) {
-    long requestedMs = failure.hasCode("overloaded") ? Math.min(2_000, failure.body.number("retryAfterMs")) : 0;
-    return Math.max(Math.min(25L << Math.min(pauses, 16), ceilingMs), requestedMs);
+  static long pauseMs(int pauses, long ceilingMs, long retryAfterMs) {
+    return Math.max(Math.min(25L << Math.min(pauses, 16), ceilingMs), Math.min(2_000, retryAfterMs));
+  }
+
+  /** Returns the retryAfterMs to obey. Most elections take less than a second, and their end wakes no request. */
+  static long requestedMs(Response failure, long failingForMs) {
+    return failure.hasCode("overloaded") || failingForMs >= 1_000 ? failure.body.number("retryAfterMs") : 0;
   }
 
   /** Returns true if refused connections may end a request before its timeout. See outages.json. */
@@ -18,10 +22,5 @@ final class Backoff {
   /** An election is usually over within five seconds. */
   static long ceilingMs(long elapsedMs) {
     return elapsedMs < 5_000 ? 200 : 1_000;
-  }
-
-  /** Returns the time until the next duplicate of a keepalive. */
-  static long hedgeMs(long leftMs) {
-    return Math.max(leftMs / 3, 500);
   }
 }

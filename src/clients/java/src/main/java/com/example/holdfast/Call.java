@@ -29,6 +29,7 @@ final class Call {
   private String redirect;
   private int redirects;
   private int pauses;
+  private long firstPauseAt;
   private HoldfastException failure;
   private boolean isRetried;
   /** Some endpoint has done more than refuse the connection. */
@@ -75,18 +76,6 @@ final class Call {
   void retryAlone() {
     isRetried = true;
     enqueue();
-  }
-
-  /** Treats the node of the attempt in flight as unreachable, until it responds. */
-  void avoidPendingNode() {
-    if (pendingAt != null) {
-      cluster.routes.markSilent(pendingAt);
-    }
-  }
-
-  /** Returns why the last attempt failed, or null if none has. */
-  HoldfastException failure() {
-    return failure;
   }
 
   void handle(String origin, Response response) {
@@ -193,7 +182,11 @@ final class Call {
       giveUp();
       return;
     }
-    scope.after(Backoff.pauseMs(pauses++, Backoff.ceilingMs(Clock.now() - begun), response), this::enqueue);
+    if (pauses == 0) {
+      firstPauseAt = Clock.now();
+    }
+    long requestedMs = Backoff.requestedMs(response, Clock.now() - firstPauseAt);
+    scope.after(Backoff.pauseMs(pauses++, Backoff.ceilingMs(Clock.now() - begun), requestedMs), this::enqueue);
   }
 
   /**
@@ -213,7 +206,9 @@ final class Call {
       scope.after(leftMs, this::handleTimeout);
       return;
     }
-    avoidPendingNode();
+    if (pendingAt != null) {
+      cluster.routes.markSilent(pendingAt);
+    }
     giveUp();
   }
 

@@ -12,6 +12,7 @@ final class Cluster {
   final Nodes nodes;
   final Transport transport;
   final Routes routes;
+  final KeepAliveRoutes keepAlives;
   final ClusterIdCheck idCheck;
   final Activity activity = new Activity();
   final long timeoutMs;
@@ -34,6 +35,7 @@ final class Cluster {
     this.transport = transport;
     background = new Scope(threads);
     routes = new Routes(this);
+    keepAlives = new KeepAliveRoutes(this);
     failover = new FailoverWatch(this);
     idCheck = new ClusterIdCheck(this);
     queue = new CallQueue(this);

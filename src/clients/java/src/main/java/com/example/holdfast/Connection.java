@@ -30,6 +30,8 @@ final class Connection {
   final InetAddress address;
   HttpReader reader;
   long idleSince;
+  /** Its last request was a keepalive. */
+  boolean isForKeepAlives;
 
   private final RecordingSocket socket = new RecordingSocket();
   private OutputStream out;

@@ -1,7 +1,9 @@
 package com.example.holdfast;
 
+import java.util.Iterator;
 import java.util.LinkedList;
 import java.util.concurrent.Executor;
+import java.util.function.Predicate;
 import javax.net.ssl.SSLContext;
 
 /** The idle connections to one origin, and what is needed to open more. Thread-safe. */
@@ -14,6 +16,7 @@ final class ConnectionPool {
   final Origin origin;
   final Resolver resolver;
   final SSLContext tls;
+  final Handshakes handshakes = new Handshakes();
 
   /** The most recently used comes first. */
   private final LinkedList<Connection> idle = new LinkedList<>();
@@ -25,16 +28,23 @@ final class ConnectionPool {
     resolver = new Resolver(origin.host, workers);
   }
 
-  /** Returns null if there is no idle connection. */
-  synchronized Connection take() {
+  /** Returns null if there is no matching idle connection. */
+  synchronized Connection take(Predicate<Connection> matches) {
     while (!idle.isEmpty() && Clock.now() - idle.getLast().idleSince > IDLE_MS) {
       idle.removeLast().close();
     }
-    return idle.pollFirst();
+    for (Iterator<Connection> all = idle.iterator(); all.hasNext();) {
+      Connection connection = all.next();
+      if (matches.test(connection)) {
+        all.remove();
+        return connection;
+      }
+    }
+    return null;
   }
 
   synchronized void put(Connection connection) {
-    if (isClosed || idle.size() == IDLE_MAX) {
+    if (isClosed || idle.size() >= IDLE_MAX && !connection.isForKeepAlives) {
       connection.close();
     } else {
       connection.idleSince = Clock.now();
@@ -45,6 +55,12 @@ final class ConnectionPool {
   synchronized void closeIdle() {
     while (!idle.isEmpty()) {
       idle.removeFirst().close();
+    }
+  }
+
+  synchronized void closeIdle(Predicate<Connection> matches) {
+    for (Connection each = take(matches); each != null; each = take(matches)) {
+      each.close();
     }
   }
 

@@ -45,9 +45,7 @@ final class FailoverWatch {
     attempt.origin = origin;
     attempt.term = nodes.term;
     attempt.abandon = () -> finish.accept(Response.unavailable(origin + " did not respond before a failover", null));
-    // The leader batches keepalives for up to 250 ms, and idle holders must not all start to poll.
-    long slowMs = request.isRenewal ? Math.min(1_000, request.timeoutMs / 4) : SLOW_MS;
-    scope.after(slowMs, () -> add(attempt, scope.threads));
+    scope.after(SLOW_MS, () -> add(attempt, scope.threads));
     cluster.routes.send(origin, request, scope, finish);
   }
 

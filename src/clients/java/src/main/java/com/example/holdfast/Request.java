@@ -23,10 +23,10 @@ final class Request {
   /** Any node serves it, so its response does not identify the leader. */
   boolean isDirect;
   boolean isRenewal;
+  /** Set for a renewal. */
+  long leaseEnd;
   /** Its connection is not kept. */
   boolean isProbe;
-  /** A follower must proxy it, because the leader has not responded. */
-  boolean mustPassOn;
   /** Its form in a batch, or null. */
   Map<String, Object> operation;
 
@@ -91,9 +91,9 @@ final class Request {
     return this;
   }
 
-  Request renewal(boolean isHedge) {
+  Request renewal(long end) {
     isRenewal = true;
-    mustPassOn = isHedge;
+    leaseEnd = end;
     return this;
   }
 
@@ -112,6 +112,6 @@ final class Request {
 
   /** Returns true if the request counts toward the limits of the {@link CallQueue}. */
   boolean isQueued() {
-    return heldMs == 0 && !isRenewal && !isDirect;
+    return heldMs == 0 && !isDirect;
   }
 }

@@ -13,9 +13,12 @@ final class Response {
   /** The value of the Holdfast-Cluster header, or an empty string. */
   String cluster = "";
   long term;
+  boolean isProxied;
   Verdict verdict = Verdict.NO_RESPONSE;
   /** The attempt timed out. */
   boolean isSilent;
+  /** This failure stands for a response from a proxy or another cluster. */
+  boolean isForeign;
   /** The request asked a follower to proxy it. */
   boolean wasPassedOn;
   /** An earlier attempt of the request may have taken effect. */
@@ -47,6 +50,10 @@ final class Response {
   /** Returns an empty string if there is none. Nodes before 0.5.0 report it only in the body of /v1/cluster. */
   String reportedCluster() {
     return cluster.isEmpty() ? body.string("clusterId") : cluster;
+  }
+
+  boolean wasReceived() {
+    return status != 0 || isForeign;
   }
 
   boolean isOk() {

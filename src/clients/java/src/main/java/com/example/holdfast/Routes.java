@@ -66,7 +66,7 @@ final class Routes {
   void send(String address, Request request, Scope scope, Consumer<Response> then) {
     String base = routeTo(address).ignoresPrefix ? Nodes.withoutPrefix(address) : address;
     ClusterIdCheck.Identity identity = request.identity != null ? request.identity : cluster.idCheck.current;
-    boolean passOn = request.mustPassOn || hasDetour;
+    boolean passOn = request.isRenewal || hasDetour;
     cluster.transport.send(base, request, passOn, identity.id, scope, response -> {
       boolean hasPrefix = !base.equals(Nodes.withoutPrefix(base));
       response.verdict = Verdict.of(response, cluster.idCheck.current.id, hasPrefix);
@@ -128,8 +128,13 @@ final class Routes {
     return candidates;
   }
 
+  boolean hasResponded(String address) {
+    return routeTo(address).respondedAt != NEVER;
+  }
+
   void markSilent(String address) {
     markFailed(address, Response.silent(address).error(), true);
+    cluster.transport.closeIdle(address, connection -> true);
   }
 
   /** Probes the new addresses, and those whose last failure is older than the given age. */
@@ -166,6 +171,10 @@ final class Routes {
       return response;
     }
     markFailed(address, failed.error(), response.isSilent);
+    failed.isForeign = response.status != 0;
+    // A proxy without a live node would get a handshake for every retry of a keepalive.
+    boolean isProxyUp = response.verdict == Verdict.NOT_NODE && !Verdict.isPermanent(response);
+    cluster.transport.closeIdle(address, connection -> !(isProxyUp && connection.isForKeepAlives));
     return failed;
   }
 
@@ -191,10 +200,9 @@ final class Routes {
     route.failedAt = Clock.now();
     route.isSilent = isSilent;
     nodes.recordFailure(address);
-    cluster.transport.closeIdle(address);
   }
 
-  private void maybeProbe(String address, long ageMs) {
+  void maybeProbe(String address, long ageMs) {
     Route route = routeTo(address);
     if ((route.failure != null || isUnproven(address)) && Clock.now() - route.failedAt > ageMs) {
       startProbe(address);

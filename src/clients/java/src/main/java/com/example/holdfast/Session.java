@@ -30,6 +30,7 @@ final class Session {
 
   private final String ref;
   private final List<Long> acks = new ArrayList<>();
+  private final RenewalHistory history = new RenewalHistory();
   private volatile Lease lease;
   private volatile HoldfastException renewalFailure;
   private volatile HoldfastException endedBy;
@@ -40,6 +41,7 @@ final class Session {
   private long claimCount;
   private Scope renewalTimer;
   private boolean isRenewalRequested;
+  private boolean hasWarned;
   private Scope deadlineTimer;
   private Call membersFetch;
 
@@ -54,6 +56,7 @@ final class Session {
     lease = Lease.of(sent, opened);
     renewal = opened;
     renewalSent = sent;
+    history.recordRenewal(sent);
   }
 
   void start() {
@@ -90,9 +93,8 @@ final class Session {
     if (endedBy != null || lease.isValid(Clock.now())) {
       return endedBy;
     }
-    HoldfastException failure = renewalFailure;
-    String why = failure == null ? "the process was paused, or no node responded" : failure.getMessage();
-    return new UnavailableException("the session was not renewed in time: " + why, failure);
+    String why = history.explain(Clock.now());
+    return new UnavailableException("the session was not renewed in time: " + why, renewalFailure);
   }
 
   /** Ends the session if its lease has run out. */
@@ -131,6 +133,7 @@ final class Session {
         next = claim.deadline();
       }
     }
+    history.recordTimer(Clock.now(), next);
     deadlineTimer = scope.after(next - Clock.now(), this::checkDeadlines);
   }
 
@@ -145,18 +148,14 @@ final class Session {
   }
 
   private void scheduleRenewal(long due) {
-    renewalTimer = scope.after(isRenewalRequested ? 0 : due - Clock.now(), () -> keepAlive(scope.child(), false));
+    renewalTimer = scope.after(isRenewalRequested ? 0 : due - Clock.now(), this::keepAlive);
     isRenewalRequested = false;
   }
 
-  /**
-   * Until the first response ends the round, another keepalive goes to another node after each third of the remaining
-   * lease. The earlier ones stay in flight, because their nodes may only be slow.
-   */
-  private void keepAlive(Scope round, boolean isHedge) {
-    long sent = Clock.now();
-    Call call = renew(acknowledged, isHedge, scope, response -> round.finish(() -> {
+  private void keepAlive() {
+    renew(acknowledged, scope, response -> {
       if (!response.isOk()) {
+        maybeWarn();
         scheduleRenewal(Clock.now() + Call.RETRY_MS / 2);
         return;
       }
@@ -164,41 +163,28 @@ final class Session {
       isRenewalRequested |= revision > acknowledged; // Other clients are blocked until the acknowledgment arrives.
       acknowledged = Math.max(acknowledged, revision);
       scheduleRenewal(lease.renewAt);
-    }));
-    round.after(Backoff.hedgeMs(lease.end - sent), () -> {
-      recordFailure(call.failure());
-      call.avoidPendingNode();
-      keepAlive(round, true);
     });
   }
 
   /** Sends one keepalive and applies its result. */
   void renew(long seen, Scope caller, Consumer<Response> then) {
-    renew(seen, false, caller, then);
-  }
-
-  private Call renew(long seen, boolean isHedge, Scope caller, Consumer<Response> then) {
-    long sent = Clock.now();
-    long timeoutMs = Math.max(lease.end - sent, 2 * Call.RETRY_MS);
     Request request = Request.post("/v1/sessions/" + id + ":keepalive", Map.of("seen", seen)).within(identity);
-    return cluster.send(request.renewal(isHedge).timeout(timeoutMs), caller, response -> {
-      // A late response neither revives the lease nor replaces a newer one.
-      if (isLive() && (sent >= renewalSent || response.isSessionOver())) {
-        handleRenewal(sent, response);
-      }
-      then.accept(response);
-    });
+    new KeepAliveCall(this, request.renewal(lease.end), caller, then).start();
   }
 
-  private void handleRenewal(long sent, Response response) {
+  /** Takes the final response to any try. A late one neither revives the lease nor replaces a newer one. */
+  void handleRenewal(long sent, Response response) {
+    if (!isLive()) {
+      return;
+    }
     if (response.isSessionOver()) {
       end(response.error());
-    } else if (!response.isOk()) {
-      recordFailure(response.error());
-    } else {
+    } else if (response.isOk() && sent >= renewalSent) {
       renewal = response.body;
       renewalSent = sent;
       renewalFailure = null;
+      hasWarned = false;
+      history.recordRenewal(sent);
       // Losses come first: another thread must never see the longer lease without them.
       applyRenewal(claims);
       lease = lease.renewed(Lease.of(sent, renewal), Clock.now());
@@ -207,13 +193,16 @@ final class Session {
     }
   }
 
-  /** Does nothing for null. */
-  private void recordFailure(HoldfastException failure) {
-    if (failure != null) {
-      if (renewalFailure == null) {
-        cluster.threads.warn("Session renewal failed, retrying", failure);
-      }
-      renewalFailure = failure;
+  void recordFailure(String address, String result, HoldfastException failure) {
+    history.recordFailure(address, result);
+    renewalFailure = failure;
+  }
+
+  /** Logs at most one failure between two renewals. */
+  void maybeWarn() {
+    if (renewalFailure != null && !hasWarned) {
+      hasWarned = true;
+      cluster.threads.warn("Session renewal failed, retrying", renewalFailure);
     }
   }
 

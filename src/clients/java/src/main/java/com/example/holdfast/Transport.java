@@ -16,8 +16,8 @@ import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.Callable;
 import java.util.concurrent.TimeoutException;
-import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.Consumer;
+import java.util.function.Predicate;
 import javax.net.ssl.SSLContext;
 
 /**
@@ -27,6 +27,9 @@ import javax.net.ssl.SSLContext;
 final class Transport {
   /** Allows for a name lookup, which takes 5 s if a DNS server is down. */
   static final long ATTEMPT_MS = 6_000;
+
+  /** Other requests must leave the connections of keepalives alone, so that a failover needs no new one. */
+  boolean reservesKeepAlives;
 
   private final Threads threads;
   private final Nodes nodes;
@@ -50,7 +53,7 @@ final class Transport {
     }
     String origin = Nodes.withoutPrefix(address);
     ConnectionPool pool = pools.computeIfAbsent(origin, this::createPool);
-    Exchange exchange = new Exchange(pool);
+    Exchange exchange = new Exchange(pool, request, request.isRenewal || !reservesKeepAlives);
     inFlight.add(exchange);
     Scope attempt = scope.child(() -> {
       inFlight.remove(exchange);
@@ -58,11 +61,8 @@ final class Transport {
     });
     boolean sendsToken = nodes.allowsToken(origin);
     String prefix = address.substring(origin.length());
-    AtomicLong sentAt = new AtomicLong(Clock.now());
-    Token.Sender sender = secret -> {
-      sentAt.set(Clock.now());
-      return decode(exchange.send(encode(pool.origin, prefix, request, passOn, clusterId, secret)));
-    };
+    Token.Sender sender =
+        secret -> decode(exchange.send(encode(pool.origin, prefix, request, passOn, clusterId, secret)));
     threads.workers.execute(() -> {
       Response response =
           exchange(exchange, pool.origin, () -> sendsToken ? token.send(request, sender) : sender.send(null));
@@ -71,29 +71,33 @@ final class Transport {
         then.accept(response);
       }));
     });
-    if (!request.isRenewal) { // However slow, a keepalive is useful until the lease ends, which is its call's timeout.
-      limit(attempt, sentAt, ATTEMPT_MS + request.heldMs, () -> then.accept(Response.silent(address)));
+    if (!request.isRenewal) { // However slow, a keepalive is useful until the lease ends.
+      limit(attempt, exchange, ATTEMPT_MS + request.heldMs, () -> then.accept(Response.silent(address)));
     }
   }
 
   /** The limit counts from the last send, because a long poll starts again with a new token. */
-  private static void limit(Scope attempt, AtomicLong sentAt, long limitMs, Runnable fail) {
-    long before = sentAt.get();
+  private static void limit(Scope attempt, Exchange exchange, long limitMs, Runnable fail) {
+    long before = exchange.sentAt;
     attempt.after(before + limitMs - Clock.now(), () -> {
-      if (sentAt.get() == before) {
+      if (exchange.sentAt == before) {
         attempt.finish(fail);
       } else {
-        limit(attempt, sentAt, limitMs, fail);
+        limit(attempt, exchange, limitMs, fail);
       }
     });
   }
 
   /** After one connection to a node has failed or hung, the others are likely to do the same. */
-  void closeIdle(String address) {
+  void closeIdle(String address, Predicate<Connection> matches) {
     ConnectionPool pool = pools.get(Nodes.withoutPrefix(address));
     if (pool != null) {
-      pool.closeIdle();
+      pool.closeIdle(matches);
     }
+  }
+
+  void closeKeepAlives(String address) {
+    closeIdle(address, connection -> connection.isForKeepAlives);
   }
 
   /** Closes all connections. */
@@ -184,6 +188,7 @@ final class Transport {
     response.location = received.headers.getOrDefault("location", "");
     response.node = node;
     response.cluster = received.headers.getOrDefault("holdfast-cluster", "");
+    response.isProxied = !received.headers.containsKey("holdfast-revision");
     response.term = Long.parseLong(received.headers.getOrDefault("holdfast-term", "0"));
     return response;
   }

@@ -15,6 +15,7 @@ import java.util.Locale;
 import java.util.Map;
 import java.util.Set;
 import java.util.TreeSet;
+import java.util.stream.Collectors;
 import org.junit.Test;
 import org.junit.runner.RunWith;
 import org.junit.runners.Parameterized;
@@ -26,8 +27,13 @@ public final class RulesTest {
       rule("responses/classify", RulesTest::classify),
       rule("retries/backoff", RulesTest::backoff),
       rule("retries/permanent", given -> Map.of("isPermanent", Verdict.isPermanent(responseOf(given)))),
-      rule("retries/hedge", given -> Map.of("pauseMs", Backoff.hedgeMs(given.number("leftMs")))),
       rule("retries/limits", RulesTest::limits),
+      rule("keepalives/rotation", RulesTest::rotation),
+      rule("keepalives/hedge", given -> Map.of("pauseMs", Copies.hedgeMs(given.number("leftMs")))),
+      rule("keepalives/copies", RulesTest::copies),
+      rule("keepalives/retry", RulesTest::retry),
+      rule("keepalives/handshake", RulesTest::handshake),
+      rule("keepalives/lapse", RulesTest::lapse),
       rule("leases/lease", RulesTest::lease),
       rule("leases/revoke", RulesTest::revoke),
       rule("leases/clock", RulesTest::clock),
@@ -88,10 +94,57 @@ public final class RulesTest {
   }
 
   private static Map<String, ?> backoff(Json given) {
-    Response failure = given.has("retryAfterMs")
-        ? new Response(503, Json.of(Map.of("code", "overloaded", "retryAfterMs", given.number("retryAfterMs"))))
-        : Response.silent("n1");
-    return Map.of("pauseMs", Backoff.pauseMs((int) given.number("pauses"), given.number("ceilingMs"), failure));
+    int pauses = (int) given.number("pauses");
+    return Map.of("pauseMs", Backoff.pauseMs(pauses, given.number("ceilingMs"), given.number("retryAfterMs")));
+  }
+
+  private static Map<String, ?> rotation(Json given) {
+    Rotation rotation = new Rotation();
+    List<String> candidates = stringsOf(given, "candidates");
+    List<String> chosen = new ArrayList<>();
+    List<String> closed = new ArrayList<>();
+    for (Json step : given.list("steps")) {
+      String action = step.string("do");
+      String address = step.string("address");
+      if (action.equals("pick")) {
+        chosen.add(rotation.pick(candidates, stringsOf(step, "started"), stringsOf(step, "pending")));
+      } else if (action.equals("grow")) {
+        chosen.add(rotation.grow(candidates, step.number("nowMs")));
+      } else if (action.equals("renewed")) {
+        closed.addAll(rotation.recordRenewal(address, step.string("node"), step.number("keepAliveNodes")));
+      } else {
+        rotation.recordFailure(address, Rotation.State.valueOf(action.toUpperCase(Locale.ROOT)), step.number("nowMs"));
+      }
+    }
+    Collections.sort(closed);
+    return Map.of("chosen", chosen, "closed", closed);
+  }
+
+  private static Map<String, ?> copies(Json given) {
+    List<Long> agesMs = given.list("pendingMs").stream().map(Json::number).collect(Collectors.toList());
+    int index = Copies.next(agesMs, given.has("silentMs") ? given.number("silentMs") : Long.MAX_VALUE);
+    if (index == Copies.WAIT) {
+      return Map.of("action", "wait");
+    }
+    return index < agesMs.size() ? Map.of("action", "replace", "copy", index) : Map.of("action", "add");
+  }
+
+  private static Map<String, ?> retry(Json given) {
+    int pauses = (int) given.number("pauses");
+    return Map.of("pauseMs", Copies.retryMs(pauses, given.isTrue("hasUntried"), given.number("retryAfterMs")));
+  }
+
+  private static Map<String, ?> handshake(Json given) {
+    long leaseLeftMs = given.has("leaseLeftMs") ? given.number("leaseLeftMs") : Long.MAX_VALUE;
+    return Map.of("stalledMs", Handshakes.stalledMs(given.isTrue("isReplacement"), leaseLeftMs));
+  }
+
+  private static Map<String, ?> lapse(Json given) {
+    RenewalHistory history = new RenewalHistory();
+    long now = given.number("renewedAgoMs");
+    history.recordTimer(0, now - given.number("stalledMs"));
+    given.list("tries").forEach(each -> history.recordFailure(each.string("address"), each.string("result")));
+    return Map.of("text", history.explain(now));
   }
 
   private static Map<String, ?> failFast(Json given) {
@@ -192,6 +245,10 @@ public final class RulesTest {
     return reason.equals("closed")
         ? LockLostException.of("a", reason, HoldfastException.closed())
         : LockLostException.ofEnd("a", Json.of(Map.of("reason", reason)));
+  }
+
+  private static List<String> stringsOf(Json given, String key) {
+    return given.list(key).stream().map(Json::string).collect(Collectors.toList());
   }
 
   private static String nameOf(Enum<?> value) {

@@ -1,0 +1,41 @@
+package com.example.holdfast;
+
+import java.util.ArrayList;
+import java.util.Collections;
+import java.util.List;
+
+/** When a keepalive is duplicated, replaced or retried. See test/conformance/rules/keepalives.json. */
+final class Copies {
+  static final int WAIT = -1;
+
+  private static final int COPIES_MAX = 3;
+  /** Longer than a node holds a keepalive during an election. */
+  private static final long STALLED_MS = 2_000;
+
+  private Copies() {}
+
+  /** Returns the time until {@link #next} applies. */
+  static long hedgeMs(long leftMs) {
+    return Math.max(leftMs / 3, 250);
+  }
+
+  /**
+   * Returns the index for a new copy, which replaces the one that is there, or {@link #WAIT}. Takes the age of each
+   * copy's try, which is 0 between tries, and the time since any of them got a response.
+   */
+  static int next(List<Long> agesMs, long silentMs) {
+    if (agesMs.size() < COPIES_MAX) {
+      return agesMs.size();
+    }
+    // The oldest try is never replaced, because a slow response is not a lost one.
+    List<Long> others = new ArrayList<>(agesMs);
+    others.set(agesMs.indexOf(Collections.max(agesMs)), 0L);
+    long ageMs = Collections.max(others);
+    return ageMs > 0 && Math.max(ageMs, silentMs) >= STALLED_MS ? others.indexOf(ageMs) : WAIT;
+  }
+
+  /** Returns the pause before a copy's next try, given the number of its earlier pauses. */
+  static long retryMs(int pauses, boolean hasUntried, long retryAfterMs) {
+    return hasUntried && retryAfterMs == 0 ? 0 : Backoff.pauseMs(pauses, Call.RETRY_MS, retryAfterMs);
+  }
+}

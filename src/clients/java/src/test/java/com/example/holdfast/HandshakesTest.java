@@ -1,0 +1,52 @@
+package com.example.holdfast;
+
+import static org.junit.Assert.assertSame;
+import static org.junit.Assert.assertThrows;
+import static org.junit.Assert.assertTrue;
+
+import java.net.InetAddress;
+import java.net.ServerSocket;
+import java.net.Socket;
+import java.util.concurrent.ExecutionException;
+import java.util.concurrent.Future;
+import java.util.concurrent.FutureTask;
+import javax.net.ssl.SSLContext;
+import org.junit.Test;
+
+/** The limit of one TLS handshake per node. */
+public final class HandshakesTest {
+  @Test(timeout = 60_000)
+  public void aKeepAliveOvertakesAWaiterAndReplacesAStalledHandshake() throws Exception {
+    try (ServerSocket server = new ServerSocket(0, 50, InetAddress.getByName("127.0.0.1"))) {
+      Origin origin = Origin.parse("127.0.0.1:" + server.getLocalPort(), true);
+      ConnectionPool pool = new ConnectionPool(origin, SSLContext.getDefault(), Runnable::run);
+      Future<?> stalled = send(new Exchange(pool, Request.get("/"), false));
+      try (Socket first = server.accept()) {
+        pool.handshakes.add(new Handshakes.Turn(Request.get("/"), () -> {}));
+        Exchange keepAlive = new Exchange(pool, Request.get("/").renewal(Clock.now() + 300), true);
+        Future<?> replacement = send(keepAlive);
+
+        assertTrue(assertThrows(ExecutionException.class, stalled::get).getMessage().contains("stalled"));
+        first.getInputStream().readAllBytes();
+        keepAlive.cancel();
+        assertThrows(ExecutionException.class, replacement::get);
+      }
+    }
+  }
+
+  @Test(timeout = 60_000)
+  public void aWaiterTakesAnIdleConnection() throws Exception {
+    Handshakes handshakes = new Handshakes();
+    Handshakes.Turn turn = new Handshakes.Turn(Request.get("/"), () -> {});
+    handshakes.add(new Handshakes.Turn(Request.get("/"), () -> {}));
+    handshakes.add(turn);
+    Connection idle = new Connection(InetAddress.getLoopbackAddress());
+    assertSame(idle, handshakes.await(turn, () -> idle));
+  }
+
+  private static Future<?> send(Exchange exchange) {
+    FutureTask<?> result = new FutureTask<>(() -> exchange.send(new byte[1]));
+    new Thread(result).start();
+    return result;
+  }
+}
