@@ -22,12 +22,12 @@ const (
 // handshakes allows one TLS handshake at a time with a node, because a slow node only gets slower from more of them. A waiting request
 // replaces a stalled one.
 type handshakes struct {
-	mutex         sync.Mutex
-	waiting       []*handshake
-	current       *handshake
-	since         time.Time
-	isReplacement bool
-	timer         *time.Timer
+	mutex        sync.Mutex
+	waiting      []*handshake
+	current      *handshake
+	since        time.Time
+	replacements int // In a row.
+	timer        *time.Timer
 }
 
 type handshake struct {
@@ -38,15 +38,12 @@ type handshake struct {
 
 // handshakeStalledAfter returns the age at which a waiting request replaces a handshake. leaseLeft is 0 unless that request is a
 // keepalive. The cases are in test/conformance/rules/keepalives.json.
-func handshakeStalledAfter(isReplacement bool, leaseLeft time.Duration) time.Duration {
+func handshakeStalledAfter(replacements int, leaseLeft time.Duration) time.Duration {
 	age := 3 * time.Second
 	if leaseLeft > 0 {
 		age = min(age, leaseLeft/3)
 	}
-	if isReplacement {
-		return 2 * age
-	}
-	return age
+	return age << min(replacements, 4)
 }
 
 // run calls connect in its turn, unless the request no longer needs a connection by then.
@@ -102,7 +99,7 @@ func (q *handshakes) advance() {
 	}
 	for len(q.waiting) > 0 {
 		next := q.waiting[0]
-		if left := handshakeStalledAfter(q.isReplacement, next.leaseLeft) - time.Since(q.since); q.current != nil && left > 0 {
+		if left := handshakeStalledAfter(q.replacements, next.leaseLeft) - time.Since(q.since); q.current != nil && left > 0 {
 			q.timer = time.AfterFunc(left, func() {
 				q.mutex.Lock()
 				defer q.mutex.Unlock()
@@ -110,7 +107,10 @@ func (q *handshakes) advance() {
 			})
 			return
 		}
-		if q.isReplacement = q.current != nil; q.isReplacement {
+		if q.current == nil {
+			q.replacements = 0
+		} else {
+			q.replacements++
 			q.current.abort(errHandshakeStalled)
 		}
 		q.current, q.since, q.waiting = next, time.Now(), q.waiting[1:]

@@ -24,7 +24,8 @@ type keepAliveCall struct {
 
 	// The mutex of nodes guards these fields, and those of the copies.
 	copies      []*keepAliveCopy
-	started     map[string]int // The number of tries, by address.
+	started     map[string]int // The number of the latest try at each address, from 1.
+	tries       int
 	respondedAt time.Time
 	isDone      bool
 }
@@ -131,7 +132,8 @@ func (k *keepAliveCall) beginTry(c *keepAliveCopy) string {
 	}
 	n.followOtherRequests()
 	c.pendingAt, c.since = n.rotation.pick(n.keepAliveCandidates(), k.started, pending), time.Now()
-	k.started[c.pendingAt]++
+	k.tries++
+	k.started[c.pendingAt] = k.tries
 	return c.pendingAt
 }
 

@@ -37,7 +37,11 @@ func (n *nodes) tryKeepAlive(ctx context.Context, address string, r request, tim
 		n.connections.closeKeepAlives(n.rotation.recordRenewal(address, result.node, result.KeepAliveNodes))
 		n.maybeReplaceLeader(address, result)
 	case result.Code != "session-expired" && result.Code != "not-found": // The end of one session says nothing about the node.
-		n.rotation.recordFailure(address, stateResponded, time.Now())
+		state := stateResponded
+		if result.verdict == final { // Another node may accept the keepalive.
+			state = stateFailed
+		}
+		n.rotation.recordFailure(address, state, time.Now())
 	}
 	if result.verdict == redirected { // The node cannot proxy, and the leader may not have been discovered yet.
 		if target, err := addressOf(result.location); err == nil && (isTLS(target) || !isTLS(address)) {

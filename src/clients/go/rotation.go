@@ -38,12 +38,17 @@ type rotationEntry struct {
 	node    string // The ID of the node that last renewed at this address.
 }
 
-// pick returns the address for a keepalive's next try, given how many tries it has started at each, and where they are pending. The
+// pick returns the address for a keepalive's next try, given the number of its latest try at each, and where tries are pending. The
 // order of the candidates breaks ties.
 func (r *rotation) pick(candidates []string, started map[string]int, pending []string) string {
-	idle := filter(candidates, func(address string) bool { return !slices.Contains(pending, address) })
-	if slices.ContainsFunc(idle, func(address string) bool { return r.entryOf(address).state != stateFailed }) {
-		candidates = idle // A second copy at the same address needs another connection.
+	withFewerThan := func(copies int) []string {
+		return filter(candidates, func(a string) bool { return len(filter(pending, func(b string) bool { return a == b })) < copies })
+	}
+	// A second copy at an address needs another connection, and a third would leave none for the others.
+	if idle := withFewerThan(1); slices.ContainsFunc(idle, func(address string) bool { return r.entryOf(address).state != stateFailed }) {
+		candidates = idle
+	} else if allowed := withFewerThan(2); len(allowed) > 0 {
+		candidates = allowed
 	}
 	least := slices.MinFunc(candidates, func(a, b string) int { return started[a] - started[b] })
 	return r.takeBest(filter(candidates, func(address string) bool { return started[address] == started[least] }))

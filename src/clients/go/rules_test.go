@@ -127,10 +127,10 @@ var rules = map[string]rule{
 		return object{"pauseMs": copyPause(int(given.Pauses), given.HasUntried, milliseconds(given.RetryAfterMs)).Milliseconds()}
 	}),
 	"keepalives/handshake": ruleOf(func(given struct {
-		IsReplacement bool
-		LeaseLeftMs   int64
+		Replacements int
+		LeaseLeftMs  int64
 	}) object {
-		return object{"stalledMs": handshakeStalledAfter(given.IsReplacement, milliseconds(given.LeaseLeftMs)).Milliseconds()}
+		return object{"stalledMs": handshakeStalledAfter(given.Replacements, milliseconds(given.LeaseLeftMs)).Milliseconds()}
 	}),
 	"keepalives/lapse": ruleOf(func(given struct {
 		RenewedAgoMs, StalledMs int64
@@ -237,8 +237,8 @@ func runRotation(given givenRotation) object {
 		switch now := time.UnixMilli(step.NowMs); step.Do {
 		case "pick":
 			started := map[string]int{}
-			for _, address := range step.Started {
-				started[address]++
+			for i, address := range step.Started {
+				started[address] = i + 1
 			}
 			chosen = append(chosen, r.pick(given.Candidates, started, step.Pending))
 		case "grow":

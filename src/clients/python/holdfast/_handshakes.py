@@ -10,9 +10,9 @@ import threading
 import time
 
 
-def stalled_seconds(is_replacement: bool, lease_left: float) -> float:
+def stalled_seconds(replacements: int, lease_left: float) -> float:
     """Returns the age at which a handshake is replaced. See test/conformance/rules/keepalives.json."""
-    return min(3, lease_left / 3) * (2 if is_replacement else 1)
+    return min(3, lease_left / 3) * (1 << min(replacements, 4))
 
 
 class Handshake:
@@ -28,7 +28,7 @@ class Handshakes:
         self._waiting: list[Handshake] = []
         self._current: Handshake | None = None
         self._since = 0.0
-        self._is_replacement = False
+        self._replacements = 0  # In a row.
 
     def add(self, handshake: Handshake) -> None:
         """It must be removed once it has completed, failed or been abandoned."""
@@ -64,10 +64,11 @@ class Handshakes:
             return
         if self._current is not None:
             age = time.monotonic() - self._since
-            if age < stalled_seconds(self._is_replacement, self._waiting[0].lease_left):
+            if age < stalled_seconds(self._replacements, self._waiting[0].lease_left):
                 return
             self._current.is_replaced = True
-        self._is_replacement, self._since = self._current is not None, time.monotonic()
+        self._replacements = 0 if self._current is None else self._replacements + 1
+        self._since = time.monotonic()
         self._current = self._waiting.pop(0)
         self._current.may_start = True
         self._changed.notify_all()

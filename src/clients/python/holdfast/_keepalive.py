@@ -40,7 +40,8 @@ class KeepAliveCall:
         on_failure: Callable[[str, str], None],
     ) -> None:
         """`on_failure` receives the address and result of each try that has failed or is overdue."""
-        self._routes, self._keepalive, self._on_failure = routes, keepalive, on_failure
+        self._routes, self._on_failure = routes, on_failure
+        self._keepalive = keepalive._replace(request=keepalive.request._replace(lease_left=lease_left))
         self._end = time.monotonic() + lease_left
         self._copies: list[_Copy] = []  # Other threads read the list, so it is replaced, never modified.
         self._started: list[str] = []

@@ -65,9 +65,7 @@ class KeepAliveRoutes:
         transport, (request, cluster, stop) = self._transport, keepalive
         transport.renewals.retained.add(without_prefix(origin))
         try:
-            reply = transport.send(
-                transport.renewals, origin, request._replace(lease_left=timeout), cluster, timeout, stop
-            )
+            reply = transport.send(transport.renewals, origin, request, cluster, timeout, stop)
         except (OSError, ValueError) as error:
             self._record_failure(origin, State.RESPONDED if isinstance(error, Unusable) else State.FAILED)
             self._addresses.avoid(origin)
@@ -75,7 +73,7 @@ class KeepAliveRoutes:
         if reply.verdict is Verdict.FINAL and reply.status == 200:
             self._record_renewal(origin, reply)
         elif reply.status not in (404, 410):  # The end of one session says nothing about the node.
-            self._record_failure(origin, State.RESPONDED)
+            self._record_failure(origin, State.FAILED if reply.verdict is Verdict.FINAL else State.RESPONDED)
         target = redirect_target(reply)
         if target is not None and (target.startswith("https:") or origin.startswith("http:")):
             self._preferred = target  # The node cannot proxy, and the leader may not have been discovered.

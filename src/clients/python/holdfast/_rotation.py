@@ -42,9 +42,12 @@ class Rotation:
         """Returns the address for a keepalive's next try. The order of `candidates` breaks ties."""
         idle = [each for each in candidates if each not in pending]
         if any(self._entries[each].state is not State.FAILED for each in idle):
-            candidates = idle  # A second copy at the same address needs another connection.
-        fewest = min(map(started.count, candidates))
-        return self._take_best([each for each in candidates if started.count(each) == fewest])
+            candidates = idle  # A second copy at an address needs another connection.
+        # A third would leave none for the others.
+        candidates = [each for each in candidates if pending.count(each) < 2] or candidates
+        latest = {address: index for index, address in enumerate(started)}
+        untried = [each for each in candidates if each not in latest]
+        return self._take_best(untried or [min(candidates, key=latest.__getitem__)])
 
     def grow(self, candidates: list[str], now: float) -> str | None:
         """Returns an address for an extra keepalive that adds it to the rotation, if it is time for one."""

@@ -131,7 +131,7 @@ def run_retry(given):
 @rule("keepalives/handshake")
 def run_handshake(given):
     lease_left = given.get("leaseLeftMs", math.inf) / 1000
-    return {"stalledMs": ms(stalled_seconds(given.get("isReplacement", False), lease_left))}
+    return {"stalledMs": ms(stalled_seconds(given["replacements"], lease_left))}
 
 
 @rule("keepalives/lapse")

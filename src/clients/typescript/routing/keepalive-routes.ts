@@ -57,7 +57,11 @@ export class KeepAliveRoutes {
       this.#close(this.#rotation.recordRenewal(origin, result.node, keepAliveNodes));
       // The end of one session says nothing about the node.
     } else if (result.kind !== "response" || ![404, 410].includes(result.response.status))
-      this.#rotation.recordFailure(origin, hasResponse(result) ? "responded" : "failed", this.nowMs());
+      this.#rotation.recordFailure(
+        origin,
+        result.kind !== "response" && hasResponse(result) ? "responded" : "failed",
+        this.nowMs(),
+      );
     // A node redirects if it cannot proxy, and the leader may not have been discovered yet.
     if (result.kind === "redirect" && !isLessSecure(result.origin, origin)) this.#preferred = result.origin;
     return result;

@@ -6,9 +6,9 @@
 /**
  * The result of an address's latest try, best first.
  * - `renewed`: the address is in the rotation.
- * - `responded`: it returned an error or a redirect, so its connection is probably still open.
+ * - `responded`: it returned a retryable error or a redirect, so its connection is probably still open.
  * - `unused`: it was never tried, or was taken out of the rotation.
- * - `failed`: the connection failed, or the response is overdue.
+ * - `failed`: the connection failed, the response is overdue, or the node rejected the keepalive.
  */
 const states = ["renewed", "responded", "unused", "failed"] as const;
 export type AddressState = (typeof states)[number];
@@ -40,12 +40,14 @@ export class Rotation {
 
   /** Returns the address for a keepalive's next try. `candidates` must not be empty, and their order breaks ties. */
   pick(candidates: readonly string[], { started, pending }: Tries): string {
-    const idle = candidates.filter((address) => !pending.includes(address));
-    // A second copy at the same address needs another connection.
-    const choices = idle.some((address) => this.#entryOf(address).state !== "failed") ? idle : candidates;
-    const counts = choices.map((address) => started.filter((each) => each === address).length);
-    const fewest = Math.min(...counts);
-    return this.#takeBest(choices.filter((_, index) => counts[index] === fewest)) ?? "";
+    const withFewerThan = (copies: number): readonly string[] =>
+      candidates.filter((address) => pending.filter((each) => each === address).length < copies);
+    // A second copy at an address needs another connection, and a third would leave none for the others.
+    const hasIdle = withFewerThan(1).some((address) => this.#entryOf(address).state !== "failed");
+    const allowed = withFewerThan(hasIdle ? 1 : 2);
+    const choices = allowed.length > 0 ? allowed : candidates;
+    const earliest = Math.min(...choices.map((address) => started.lastIndexOf(address)));
+    return this.#takeBest(choices.filter((address) => started.lastIndexOf(address) === earliest)) ?? "";
   }
 
   /** Returns an address for an extra keepalive that adds it to the rotation, if it is time for one. */

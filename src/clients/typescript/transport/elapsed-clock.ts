@@ -16,6 +16,8 @@ export interface ElapsedClock {
    * deadline may have passed even though no timer is due. Returns an unsubscribe function.
    */
   watch(wake: (jumpedMs: number) => void): () => void;
+  /** Returns the length of a jump that `now` has seen, but `watch` has not reported yet. */
+  unreportedMs?(): number;
   /** Stops sampling. Idempotent. */
   stop(): void;
 }
@@ -44,6 +46,7 @@ export function createElapsedClock(host: ClientHost = machineHost): ElapsedClock
       watching.add(wake);
       return () => void watching.delete(wake);
     },
+    unreportedMs: () => elapsed.elapsedMs - sampledMs - sampleEveryMs,
     stop,
   };
 }

@@ -16,8 +16,8 @@ export interface Handshake {
 }
 
 /** Returns the age at which a waiting request replaces a handshake. See test/conformance/rules/keepalives.json. */
-export function handshakeStalledMs(isReplacement: boolean, leaseLeftMs = Infinity): number {
-  return Math.min(3_000, leaseLeftMs / 3) * (isReplacement ? 2 : 1);
+export function handshakeStalledMs(replacements: number, leaseLeftMs = Infinity): number {
+  return Math.min(3_000, leaseLeftMs / 3) * 2 ** Math.min(replacements, 4);
 }
 
 export class Handshakes {
@@ -25,7 +25,8 @@ export class Handshakes {
   readonly #others = new Set<Handshake>();
   #current: Handshake | undefined;
   #sinceMs = 0;
-  #isReplacement = false;
+  /** The number of handshakes in a row that were replaced. */
+  #replacements = 0;
   #timer: NodeJS.Timeout | undefined;
 
   /** Starts the handshake now or later. It must be removed once it has completed, failed or been abandoned. */
@@ -53,7 +54,7 @@ export class Handshakes {
     clearTimeout(this.#timer);
     const [current, next] = [this.#current, this.#next(() => true)];
     if (next === undefined) return;
-    const waitMs = this.#sinceMs + handshakeStalledMs(this.#isReplacement, next.leaseLeftMs) - monotonicMs();
+    const waitMs = this.#sinceMs + handshakeStalledMs(this.#replacements, next.leaseLeftMs) - monotonicMs();
     if (current !== undefined && waitMs > 0) {
       this.#timer = setTimeout(() => this.#advance(), waitMs);
       return;
@@ -61,7 +62,7 @@ export class Handshakes {
     this.#dequeue(next);
     this.#current = next;
     this.#sinceMs = monotonicMs();
-    this.#isReplacement = current !== undefined;
+    this.#replacements = current === undefined ? 0 : this.#replacements + 1;
     current?.abort();
     next.start();
     this.#advance();

@@ -14,7 +14,12 @@ const slowMs = 1_000;
 /** The results of slow lookups are cached long enough for the retry loop to come back to the same node. */
 const cacheMs = 30_000;
 
-const lookups = new Map<string, Promise<LookupResult>>();
+interface Lookup {
+  readonly beganMs: number;
+  readonly pending: Promise<LookupResult>;
+}
+
+const lookups = new Map<string, Lookup>();
 
 /** The last successful result for each host. A DNS outage must not keep a client from reconnecting. */
 const lastKnown = new Map<string, LookupResult>();
@@ -22,11 +27,11 @@ const lastKnown = new Map<string, LookupResult>();
 /** Like `dns.lookup`, but shares in-flight lookups, and uses the last result if a lookup fails or is slow. */
 export const lookup: LookupFunction = (host, options, done) => {
   const key = JSON.stringify([host, options]);
-  const pending = lookups.get(key) ?? find(key, host, options);
+  const { beganMs, pending } = lookups.get(key) ?? find(key, host, options);
   const known = lastKnown.get(key);
   if (known === undefined) return void pending.then((result) => done(...result));
   void new Promise<LookupResult>((resolve) => {
-    const timer = setTimeout(resolve, slowMs, known);
+    const timer = setTimeout(resolve, Math.max(0, beganMs + slowMs - monotonicMs()), known);
     void pending.then((result) => {
       clearTimeout(timer);
       resolve(result[0] === null ? result : known);
@@ -34,7 +39,7 @@ export const lookup: LookupFunction = (host, options, done) => {
   }).then((result) => done(...result));
 };
 
-function find(key: string, host: string, options: Parameters<LookupFunction>[1]): Promise<LookupResult> {
+function find(key: string, host: string, options: Parameters<LookupFunction>[1]): Lookup {
   const beganMs = monotonicMs();
   const pending = new Promise<LookupResult>((resolve) => {
     dns.lookup(host, options, (...result) => {
@@ -45,6 +50,6 @@ function find(key: string, host: string, options: Parameters<LookupFunction>[1])
       resolve(result);
     });
   });
-  lookups.set(key, pending);
-  return pending;
+  lookups.set(key, { beganMs, pending });
+  return { beganMs, pending };
 }

@@ -49,7 +49,7 @@ interface ConnectionParts {
   opened(): void;
   closed(): void;
   /** Called if no WebSocket can be opened to this node, although HTTP may work. */
-  unsupported(): void;
+  unsupported(isLate: boolean): void;
 }
 
 export class Connection {
@@ -236,7 +236,7 @@ export class Connection {
       const isLate = !this.#isOpen && error.message.includes("handshake");
       // An intermediary is blocking WebSockets.
       const isBlocked = this.#isReached && !this.#isOpen && (isLate || error.code === "ECONNRESET");
-      if (isBlocked && !this.#hasEnded) return this.#overHttp(this.#end(), !isLate);
+      if (isBlocked && !this.#hasEnded) return this.#overHttp(this.#end(), isLate ? "late" : "reset");
       const text = isLate ? "connection timed out" : error.message || (error.code ?? "");
       this.#fail(failure(text, this.#isOpen, error.code));
     });
@@ -376,8 +376,9 @@ export class Connection {
     }
   }
 
-  #overHttp(waiting: readonly PendingRequest[], isReset = false): void {
-    this.#parts.unsupported();
+  #overHttp(waiting: readonly PendingRequest[], cause?: "late" | "reset"): void {
+    const isReset = cause === "reset";
+    this.#parts.unsupported(cause === "late");
     for (const { path, request, resolve, reject } of waiting) {
       // Disable the caller's timeout and apply `queuedMsMax` instead. The node may hold this request open for
       // up to 25 s, and it sends no "queued" notification over HTTP.

@@ -16,7 +16,7 @@ final class Handshakes {
   private final List<Turn> waiting = new ArrayList<>();
   private Turn current;
   private long since;
-  private boolean isReplacement;
+  private long replacements;
 
   /** One request's need for a handshake. */
   static final class Turn {
@@ -38,8 +38,8 @@ final class Handshakes {
   }
 
   /** Returns the age at which a waiting request replaces a handshake. See test/conformance/rules/keepalives.json. */
-  static long stalledMs(boolean isReplacement, long leaseLeftMs) {
-    return Math.min(3_000, leaseLeftMs / 3) * (isReplacement ? 2 : 1);
+  static long stalledMs(long replacements, long leaseLeftMs) {
+    return Math.min(3_000, leaseLeftMs / 3) << Math.min(replacements, 4);
   }
 
   /** The turn must be removed once its handshake has completed, failed or been abandoned. */
@@ -56,7 +56,7 @@ final class Handshakes {
         return idle;
       }
       boolean isNext = waiting.get(0) == turn;
-      long leftMs = current == null ? 0 : since + stalledMs(isReplacement, turn.leaseLeftMs) - Clock.now();
+      long leftMs = current == null ? 0 : since + stalledMs(replacements, turn.leaseLeftMs) - Clock.now();
       if (isNext && leftMs <= 0) {
         startNext();
         return null;
@@ -97,8 +97,8 @@ final class Handshakes {
   }
 
   private void startNext() {
-    isReplacement = current != null;
-    if (isReplacement && current.connection != null) {
+    replacements = current == null ? 0 : replacements + 1;
+    if (current != null && current.connection != null) {
       current.connection.close();
     }
     current = waiting.remove(0);

@@ -60,7 +60,8 @@ final class KeepAliveRoutes {
       if (response.isOk()) {
         recordRenewal(address, response);
       } else if (!response.isSessionOver()) { // The end of one session says nothing about the node.
-        Rotation.State state = response.wasReceived() ? Rotation.State.RESPONDED : Rotation.State.FAILED;
+        boolean isRetryable = response.wasReceived() && response.verdict != Verdict.FINAL;
+        Rotation.State state = isRetryable ? Rotation.State.RESPONDED : Rotation.State.FAILED;
         rotation.recordFailure(address, state, Clock.now());
       }
       String target = response.verdict == Verdict.REDIRECT ? Nodes.originOf(response.location) : null;

@@ -48,9 +48,11 @@ final class Rotation {
     List<String> choices = new ArrayList<>(candidates);
     if (choices.stream().anyMatch(each -> !pending.contains(each) && stateOf(each) != State.FAILED)) {
       choices.removeAll(pending); // A second copy at the same address needs another connection.
+    } else if (choices.stream().anyMatch(each -> Collections.frequency(pending, each) < 2)) {
+      choices.removeIf(each -> Collections.frequency(pending, each) >= 2); // A third would leave none for the others.
     }
-    int fewest = choices.stream().mapToInt(each -> Collections.frequency(started, each)).min().orElseThrow();
-    choices.removeIf(each -> Collections.frequency(started, each) > fewest);
+    int earliest = choices.stream().mapToInt(started::lastIndexOf).min().orElseThrow();
+    choices.removeIf(each -> started.lastIndexOf(each) > earliest);
     return takeBest(choices);
   }
 
