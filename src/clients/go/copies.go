@@ -25,7 +25,12 @@ func nextCopy(ages []time.Duration, silence time.Duration) (index int, ok bool) 
 	others := slices.Clone(ages)
 	others[slices.Index(ages, slices.Max(ages))] = 0 // The oldest try is never replaced, because a slow response is not a lost one.
 	age := slices.Max(others)
-	return slices.Index(others, age), age > 0 && max(age, silence) >= copyStalledAfter
+	if age == 0 || silence < copyStalledAfter {
+		return slices.Index(others, age), age >= copyStalledAfter
+	}
+	// If all nodes are silent, they may only be stalled, and then need the open connections of the older tries.
+	age = slices.Min(filter(others, func(each time.Duration) bool { return each > 0 }))
+	return slices.Index(others, age), age >= slices.Max(ages)/6
 }
 
 // copyPause returns the pause before a copy's next try. pauses is the number of its earlier ones.

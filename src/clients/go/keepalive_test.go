@@ -115,7 +115,12 @@ func TestAloneKeepsThreeCopiesUntilTheSessionEnds(t *testing.T) {
 	mocks[0].isSilent.Store(true)
 	session, end := context.WithCancel(background)
 	k := &keepAliveCall{nodes: n, request: renewalOf(n), session: session, end: time.Now().Add(time.Hour), started: map[string]int{}}
-	for i := int32(1); i <= 5; i++ {
+	for i, begun := int32(1), time.Now(); i <= 5; i++ {
+		n.mutex.Lock()
+		for _, c := range k.copies { // Makes every try old enough to be replaced.
+			c.since = begun
+		}
+		n.mutex.Unlock()
 		k.hedge(time.Hour)
 		until(func() bool { return mocks[0].renewals.Load() == i })
 	}

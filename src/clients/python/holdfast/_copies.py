@@ -21,8 +21,13 @@ def next_copy(ages: list[float], silence: float) -> int | None:
     if len(ages) < _COPIES_MAX:
         return len(ages)
     # The oldest try is never replaced, because a slow response is not a lost one.
-    index = sorted(range(len(ages)), key=lambda each: -ages[each])[1]
-    return index if ages[index] > 0 and max(ages[index], silence) >= _STALLED_SECONDS else None
+    others = sorted((index for index, age in enumerate(ages) if age > 0), key=lambda each: -ages[each])[1:]
+    if not others:
+        return None
+    if silence < _STALLED_SECONDS:
+        return others[0] if ages[others[0]] >= _STALLED_SECONDS else None
+    # Silent nodes may only be stalled, and then need the open connections of the older tries.
+    return others[-1] if ages[others[-1]] >= max(ages) / 6 else None
 
 
 def retry_seconds(pauses: int, has_untried: bool, retry_after_ms: float) -> float:

@@ -125,6 +125,9 @@ def test_keeps_three_copies_until_the_session_ends(monkeypatch):
             return next(pauses, 60)
 
         monkeypatch.setattr(_keepalive, "hedge_seconds", hedge_seconds)
+        # Makes every try old enough to be replaced.
+        next_copy = _keepalive.next_copy
+        monkeypatch.setattr(_keepalive, "next_copy", lambda ages, quiet: next_copy([9] * len(ages), quiet))
         node.is_silent = True
         threads.submit(renew, nodes, stop=stop.is_set)
         until(lambda: len(node.renewals) == 7 and node.count_open() == 3)

@@ -21,8 +21,13 @@ export type CopyAction =
 export function nextCopy(pendingMs: readonly number[], silentMs = Infinity): CopyAction {
   if (pendingMs.length < copiesMax) return { action: "add" };
   // The oldest try is never replaced, because a slow response is not a lost one.
-  const [, [copy, ageMs] = [0, 0]] = [...pendingMs.entries()].sort(([, a], [, b]) => b - a);
-  const isStalled = ageMs > 0 && Math.max(ageMs, silentMs) >= stalledMs;
+  const [[, oldestMs] = [0, 0], ...others] = [...pendingMs.entries()]
+    .filter(([, ms]) => ms > 0)
+    .sort(([, a], [, b]) => b - a);
+  // If all nodes are silent, they may only be stalled, and then need the open connections of the older tries.
+  const isSilent = silentMs >= stalledMs;
+  const [copy, ageMs] = others.at(isSilent ? -1 : 0) ?? [0, -1];
+  const isStalled = ageMs >= (isSilent ? oldestMs / 6 : stalledMs);
   return isStalled ? { action: "replace", copy } : { action: "wait" };
 }
 

@@ -55,7 +55,8 @@ interface ConnectionParts {
 export class Connection {
   /** True from an overdue response until the next message. New keepalives avoid such a connection. */
   isSuspect = false;
-  readonly #origin: string;
+  isDraining = false;
+  readonly origin: string;
   readonly #beatMs: number;
   readonly #trust: Pick<ClientHost, "ca" | "token">;
   readonly #parts: ConnectionParts;
@@ -77,9 +78,8 @@ export class Connection {
   #beating: NodeJS.Timeout | undefined;
   #beatAtMs = 0;
   #isSilent = false;
-  /** When the node last sent anything, or else when the connection was created. */
-  #receivedAtMs = monotonicMs();
-  #isDraining = false;
+  /** When the node last sent anything. */
+  #receivedAtMs = 0;
   /** The ID of the node that accepted the handshake. Empty if it is not reported. */
   #node = "";
   #endHandshake = (): void => undefined;
@@ -90,7 +90,7 @@ export class Connection {
     trust: Pick<ClientHost, "ca" | "token">,
     parts: ConnectionParts,
   ) {
-    this.#origin = origin;
+    this.origin = origin;
     this.#beatMs = beatMs;
     this.#trust = trust;
     this.#parts = parts;
@@ -123,15 +123,12 @@ export class Connection {
   }
 
   suspectIfSilent(silentMs: number): void {
-    if (monotonicMs() - this.#receivedAtMs < silentMs) return;
-    if (this.#isOpen) this.isSuspect = true;
-    // TCP retransmits a lost SYN ever more slowly, and a new one costs the node nothing extra.
-    else if (!this.#isReached && this.#parts.leaseLeftMs !== undefined) this.end();
+    if (this.#isOpen && monotonicMs() - this.#receivedAtMs >= silentMs) this.isSuspect = true;
   }
 
   /** Closes the connection once it has no pending request. */
   drain(): void {
-    this.#isDraining = true;
+    this.isDraining = true;
     if (this.#pending.size === 0) this.end();
   }
 
@@ -145,7 +142,7 @@ export class Connection {
    * or with a follower that is asked to proxy.
    */
   hasOutdatedHandshake({ headers }: ClientHttpRequest, response: ClientHttpResponse): boolean {
-    const result = classify(this.#origin, response);
+    const result = classify(this.origin, response);
     if (result.kind === "redirect") return !this.#parts.passOn && headers?.[passOnHeader] !== undefined;
     const isRejected = result.kind === "response" ? needsToken(result) : isUnverified(response);
     return isRejected && this.#hasOldToken();
@@ -193,8 +190,8 @@ export class Connection {
   async #connect(): Promise<void> {
     const { WebSocket: Client } = await import("ws");
     if (this.#hasEnded) return;
-    const url = `${this.#origin.replace(/^http/, "ws")}/v1/connect`;
-    const isSecure = this.#origin.startsWith("https:");
+    const url = `${this.origin.replace(/^http/, "ws")}/v1/connect`;
+    const isSecure = this.origin.startsWith("https:");
     const ca = isSecure ? caFor(this.#trust.ca) : undefined;
     if (isSecure) await this.#awaitTurn(ca);
     if (this.#hasEnded) return;
@@ -245,7 +242,7 @@ export class Connection {
 
   #awaitTurn(ca: string | undefined): Promise<void> {
     return new Promise((start) => {
-      const handshakes = handshakesWith(this.#origin, ca);
+      const handshakes = handshakesWith(this.origin, ca);
       const handshake = {
         leaseLeftMs: this.#parts.leaseLeftMs,
         canReuse: false,
@@ -348,7 +345,7 @@ export class Connection {
     if (waiting === undefined) return undefined;
     this.#pending.delete(n);
     if (this.#pending.size === 0) this.#socket?.unref();
-    if (this.#isDraining) this.drain();
+    if (this.isDraining) this.drain();
     return waiting;
   }
 
@@ -363,7 +360,7 @@ export class Connection {
     socket.destroy();
     const waiting = this.#end();
     const httpResponse = received && recordTokenResult(this.#trust.token, this.#token, received);
-    const result = httpResponse && classify(this.#origin, httpResponse);
+    const result = httpResponse && classify(this.origin, httpResponse);
     // A node's redirect or failure applies to every pending request, with one exception: a node at its
     // connection limit still serves keepalives and releases over HTTP.
     if (httpResponse === undefined || result?.node === undefined || result.kind === "response")
@@ -372,7 +369,7 @@ export class Connection {
     for (const pending of waiting) {
       const { path, request, resolve, reject } = pending;
       if (!isOverloaded || !isReserved(pending)) resolve(httpResponse);
-      else this.#parts.sendOverHttp(this.#origin + path, request).then(resolve, reject);
+      else this.#parts.sendOverHttp(this.origin + path, request).then(resolve, reject);
     }
   }
 
@@ -386,7 +383,7 @@ export class Connection {
       if (!isReset) request.queued?.();
       const limit = setTimeout(() => request.ending?.end?.(), queuedMsMax);
       this.#parts
-        .sendOverHttp(this.#origin + path, request)
+        .sendOverHttp(this.origin + path, request)
         .finally(() => [queued, limit].forEach(clearTimeout))
         .then(resolve, reject);
     }

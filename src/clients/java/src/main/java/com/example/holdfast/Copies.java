@@ -31,7 +31,12 @@ final class Copies {
     List<Long> others = new ArrayList<>(agesMs);
     others.set(agesMs.indexOf(Collections.max(agesMs)), 0L);
     long ageMs = Collections.max(others);
-    return ageMs > 0 && Math.max(ageMs, silentMs) >= STALLED_MS ? others.indexOf(ageMs) : WAIT;
+    if (ageMs == 0 || silentMs < STALLED_MS) {
+      return ageMs >= STALLED_MS ? others.indexOf(ageMs) : WAIT;
+    }
+    // If all nodes are silent, they may only be stalled, and then need the open connections of the older tries.
+    long newestMs = others.stream().filter(each -> each > 0).min(Long::compare).orElseThrow();
+    return newestMs >= Collections.max(agesMs) / 6 ? others.indexOf(newestMs) : WAIT;
   }
 
   /** Returns the pause before a copy's next try, given the number of its earlier pauses. */
