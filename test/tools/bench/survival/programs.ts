@@ -5,6 +5,7 @@ import { delimiter, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { javaSourcesIn, quickStart } from "../../../interop/java/java.ts";
 import { root } from "../../../support/root.ts";
+import { cacheSecureContext } from "../load/independent.ts";
 import { goEnvironment } from "../peers/etcd.ts";
 import { artifacts, run } from "../peers/programs.ts";
 import type { Command } from "../peers/system.ts";
@@ -21,10 +22,16 @@ export function buildProgram(kind: ClientKind, checkout: string): Command {
   );
   const library = join(checkout, "src/clients", kind);
   mkdirSync(output, { recursive: true });
+  const script = [process.execPath, fileURLToPath(new URL(`holders/${kind}.js`, import.meta.url)), checkout];
   switch (kind) {
-    case "typescript":
+    case "typescript": {
+      // Only NODE_OPTIONS also reaches the renewal thread, which opens most of the connections.
+      const preload = join(output, "preload.cjs");
+      writeFileSync(preload, `const tls = require("node:tls");\n(${cacheSecureContext})();\n`);
+      return ["env", `NODE_OPTIONS=--require ${JSON.stringify(preload)}`, ...script];
+    }
     case "cli":
-      return [process.execPath, fileURLToPath(new URL(`holders/${kind}.js`, import.meta.url)), checkout];
+      return script;
     case "python":
       return ["env", `PYTHONPATH=${library}`, "python3", "-B", join(sources, "holders.py")];
     case "go": {

@@ -2,7 +2,7 @@
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { createInterface } from "node:readline";
-import { cacheSecureContext, distinctCa } from "../../load/independent.ts";
+import { distinctCa } from "../../load/independent.ts";
 import type { LeasedLock, LibraryClient } from "../../load/library.ts";
 
 interface Client extends LibraryClient<LeasedLock> {
@@ -16,7 +16,6 @@ const ca = readFileSync(process.env["HOLDFAST_CA"] ?? "", "utf8");
 const connect = (): Client => createHoldfast({ ca: distinctCa(ca) });
 let probe: Client | undefined;
 
-cacheSecureContext();
 for await (const line of createInterface({ input: process.stdin })) {
   const [command = "", name = ""] = line.split(" ");
   handle(command, name).catch((error: unknown) => console.log(`error ${name} ${error}`));
