@@ -22,7 +22,11 @@ export function buildProgram(kind: ClientKind, checkout: string): Command {
   );
   const library = join(checkout, "src/clients", kind);
   mkdirSync(output, { recursive: true });
-  const script = [process.execPath, fileURLToPath(new URL(`holders/${kind}.js`, import.meta.url)), checkout];
+  const script: Command = [
+    process.execPath,
+    fileURLToPath(new URL(`holders/${kind}.js`, import.meta.url)),
+    checkout,
+  ];
   switch (kind) {
     case "typescript": {
       // Only NODE_OPTIONS also reaches the renewal thread, which opens most of the connections.
