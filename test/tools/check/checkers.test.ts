@@ -120,6 +120,37 @@ describe("history checkers", () => {
     expect(rulesOf(history)).toStrictEqual(["L5-linearizability"]);
   });
 
+  it.each([
+    ["accept", 70, false],
+    ["report", 55, true],
+  ])(
+    "%s a keepalive that omits an end at %i ms, which is acknowledged from 60 ms on",
+    (_, respondedAt, isReported) => {
+      const keepAlive = (id: number, revision: number, hasEnd = false): KeepAlive => ({
+        ...commonFields(id, "a", revision),
+        kind: "keepalive",
+        sessionId: "a",
+        seen: undefined,
+        response: {
+          kind: "renewed",
+          ttlMs: 6_000,
+          leaseMs: 5_400,
+          ended: hasEnd ? [{ claimId: "a-1", reason: "max-hold", revision: 3 }] : [],
+        },
+      });
+
+      const history = historyOf([
+        open(1, "a", 1),
+        acquire(2, "a", 2, { maxHoldMs: 1, respondedAt: 32 }),
+        keepAlive(3, 3, true),
+        { ...keepAlive(5, 5), respondedAt },
+        { ...keepAlive(6, 4), seen: 3 },
+      ]);
+
+      expect(rulesOf(history).includes("witness-claim")).toBe(isReported);
+    },
+  );
+
   it("allow either outcome for a release that got no response", () => {
     const lost = { ...release(3, "a", 3), respondedAt: undefined, revision: undefined, response: undefined };
     const rejected = { kind: "refused", code: "locked", reason: "held", blockedBy: ["a-1"] } as const;

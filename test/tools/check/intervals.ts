@@ -192,12 +192,16 @@ function provenByRenewals(
 }
 
 /**
- * Returns true if every `seen` value sent so far is backed by a recorded response. That response must have
- * the same revision and must not list the claim.
+ * Returns true if every `seen` value that may have been applied before this keepalive is backed by a recorded
+ * response. That response must have the same revision and must not list the claim.
  */
-function isSeenBacked({ sentAt }: KeepAlive, { claimId }: ClaimHistory, all: readonly KeepAlive[]): boolean {
+function isSeenBacked(
+  { respondedAt = Infinity }: KeepAlive,
+  { claimId }: ClaimHistory,
+  all: readonly KeepAlive[],
+): boolean {
   const seen = all
-    .filter((one) => one.sentAt <= sentAt)
+    .filter((one) => one.sentAt <= respondedAt)
     .flatMap(({ seen }) => (seen === undefined ? [] : [seen]));
   return seen.every((revision) =>
     all.some(
