@@ -1,6 +1,8 @@
 """Clients of the Python library. See ../clients.ts for the protocol."""
 
+import itertools
 import os
+import subprocess
 import sys
 import threading
 
@@ -38,7 +40,7 @@ def handle(command: str, name: str) -> None:
             emit(f"error {name} {error}")
 
 
-def main() -> None:
+def serve() -> None:
     for line in sys.stdin:
         command, name = line.split()
         if command == "ping":
@@ -48,4 +50,16 @@ def main() -> None:
     os._exit(0)
 
 
-main()
+def distribute() -> None:
+    """Spreads the clients over ten processes, because thousands of threads stall on one interpreter lock."""
+    command = [sys.executable, "-B", __file__, "serve"]
+    workers = [subprocess.Popen(command, stdin=subprocess.PIPE, bufsize=0) for _ in range(10)]
+    pings, others = itertools.cycle(workers), itertools.cycle(workers)
+    for line in sys.stdin.buffer:
+        next(pings if line.startswith(b"ping") else others).stdin.write(line)
+
+
+if sys.argv[1:] == ["serve"]:
+    serve()
+else:
+    distribute()
