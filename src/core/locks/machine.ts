@@ -43,7 +43,7 @@ import { allQueuesVersion, oneHolderVersion, trimmedNamesVersion } from "./versi
  * change must also keep the old behavior while `state.version` is lower
  * (docs/internals/decisions/0007-versions.md).
  */
-export const newestVersion = 11;
+export const newestVersion = 12;
 
 /**
  * The data was written by a newer release of Holdfast. It is not corrupt, and this build must not modify it.

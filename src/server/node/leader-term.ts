@@ -19,6 +19,7 @@ import { type ClusterClock, createClusterClock } from "./clock.ts";
 import type { NotLeading, Proposal, ReadReply, Reply, View } from "./contract.ts";
 import { HandOffs } from "./hand-offs.ts";
 import type { NodeHost, RetainedOptions } from "./host.ts";
+import { ProposalAdmission } from "./proposal-admission.ts";
 import {
   PendingProposals,
   type ProposalCallback,
@@ -28,7 +29,7 @@ import {
 } from "./proposals.ts";
 import { Reads } from "./reads.ts";
 import { RoundTrips } from "./round-trips.ts";
-import { addedTextLength, addsKeys, exceedsBudget } from "./state-budget.ts";
+import { addedTextLength, exceedsBudget } from "./state-budget.ts";
 
 /** The parts of the node that outlive a term. */
 export interface LeaderTermDeps {
@@ -63,28 +64,10 @@ const batchBytesMax = 4 * 1024 * 1024;
 /** The shortest interval between entries that only record cluster time. */
 const timeLogIntervalMsMin = 250;
 
-/** The commands that only free something. The log regains capacity when claims and sessions end. */
-const releaseKinds: ReadonlySet<Proposal["kind"]> = new Set([
-  "release",
-  "shrink",
-  "cancel",
-  "close-session",
-  "kill-session",
-  "kill-gone-session",
-  "revoke",
-]);
-
-/**
- * Returns true for a proposal that only keeps or frees something. It is accepted while the log is full, and
- * may exceed the queue's limit by as much again.
- */
-function isReserved(proposal: Proposal): boolean {
-  return releaseKinds.has(proposal.kind) || (proposal.kind === "change-keys" && !addsKeys(proposal));
-}
-
 export class LeaderTerm {
   readonly term: number;
   readonly roundTrips = new RoundTrips();
+  readonly #admission = new ProposalAdmission();
   readonly #deps: LeaderTermDeps;
   readonly #options: RetainedOptions;
   readonly #host: NodeHost;
@@ -152,13 +135,13 @@ export class LeaderTerm {
 
   propose(proposal: Proposal, reply: (reply: Reply<Outcome>) => void): void {
     const fullness = this.#deps.logFullness();
-    const usesReserve = isReserved(proposal);
-    if (fullness === "exhausted" || (fullness === "full" && !usesReserve)) {
-      return reply({ kind: "overloaded", reason: "log-full" });
-    }
-    if (this.#queue.size >= (usesReserve ? 2 : 1) * this.#options.limits.queuedProposals) {
-      return reply({ kind: "overloaded", reason: "queue" });
-    }
+    if (fullness === "exhausted") return reply({ kind: "overloaded", reason: "log-full" });
+    const reason = this.#admission.admit(this.#state, proposal, {
+      isLogFull: fullness === "full",
+      queued: this.#queue.size,
+      queuedMax: this.#options.limits.queuedProposals,
+    });
+    if (reason !== undefined) return reply({ kind: "overloaded", reason });
     const textLength = addedTextLength(this.#state, proposal);
     if (
       textLength > 0 &&

@@ -1,0 +1,71 @@
+/**
+ * Decides which proposals the leader accepts when its log or its queue is full. Both have a reserve for
+ * commands that free something, and for the record that work has finished: a job whose record is rejected runs
+ * again. Records get only a part of the reserve, so that they cannot keep releases out.
+ */
+import type { WriteNoteCommand } from "../../core/locks/commands.ts";
+import { noteNameOf } from "../../core/locks/note-store.ts";
+import type { Claim, ReadableState } from "../../core/locks/records.ts";
+import type { Proposal } from "./contract.ts";
+import { addsKeys } from "./state-budget.ts";
+
+export interface Load {
+  readonly isLogFull: boolean;
+  readonly queued: number;
+  readonly queuedMax: number;
+}
+
+/** The commands that only free something. The log regains capacity when claims and sessions end. */
+const releaseKinds: ReadonlySet<Proposal["kind"]> = new Set([
+  "release",
+  "shrink",
+  "cancel",
+  "close-session",
+  "kill-session",
+  "kill-gone-session",
+  "revoke",
+]);
+
+/** How many records of one kind a hold may add to a full log. This allows for retries and for several steps. */
+export const recordsPerHoldMax = 16;
+
+export class ProposalAdmission {
+  /** The number of records accepted since the log became full, by `recordKeyOf`. */
+  readonly #records = new Map<string, number>();
+
+  /** Returns the limit that rejects the proposal, or undefined if it is accepted. */
+  admit(state: ReadableState, proposal: Proposal, load: Load): "log-full" | "queue" | undefined {
+    const { isLogFull, queued, queuedMax } = load;
+    if (!isLogFull && this.#records.size > 0) this.#records.clear();
+    if (!isLogFull && queued < queuedMax) return undefined;
+    if (isRelease(proposal)) return queued < 2 * queuedMax ? undefined : "queue";
+    const key = recordKeyOf(state, proposal);
+    if (key === undefined) return isLogFull ? "log-full" : "queue";
+    if (queued >= 1.5 * queuedMax) return "queue";
+    if (!isLogFull) return undefined;
+    const count = this.#records.get(key) ?? 0;
+    if (count >= recordsPerHoldMax) return "log-full";
+    this.#records.set(key, count + 1);
+    return undefined;
+  }
+}
+
+function isRelease(proposal: Proposal): boolean {
+  return releaseKinds.has(proposal.kind) || (proposal.kind === "change-keys" && !addsKeys(proposal));
+}
+
+/** Identifies the hold and the kind of record. Returns undefined unless the proposal records finished work. */
+function recordKeyOf(state: ReadableState, proposal: Proposal): string | undefined {
+  if (proposal.kind !== "write-note" && proposal.kind !== "report-job") return undefined;
+  const claim = state.claims.get(proposal.claimId);
+  if (claim?.state !== "held" || claim.session.id !== proposal.sessionId) return undefined;
+  if (proposal.kind === "report-job") return `report ${claim.id}`;
+  if (!isReservedNote(state, claim, proposal)) return undefined;
+  return `${proposal.isKey === true ? "key" : "number"} ${claim.id}`;
+}
+
+/** A `once` job records a key, and a `newer` job a number. Any other note under a reservation is progress. */
+function isReservedNote(state: ReadableState, claim: Claim, { text, isKey }: WriteNoteCommand): boolean {
+  if (isKey !== true && !/^\d+$/.test(text)) return false;
+  return claim.requested.some(({ name }) => state.notes.get(noteNameOf(state, name))?.reserved !== undefined);
+}
