@@ -67,6 +67,7 @@ export const logEvents = {
 
   "tls-renewed": "New certificates were loaded.",
   "tls-kept": "The new certificate files are unusable, so the previous ones stay in use.",
+  "tls-chain": "The node has started with a certificate chain that the other members will reject.",
   "tls-names": "A certificate does not cover all of the node's host names.",
   "tls-ends": "A certificate expires soon.",
   "issuer-keys": "A JWT issuer's signing keys were loaded.",

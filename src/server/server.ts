@@ -22,7 +22,8 @@ import { addressOf, replicasOf } from "../core/raft/configuration.ts";
 import type { ConfigurationAt } from "../core/raft/types.ts";
 import { signSequencer } from "../fencing/signature.ts";
 import { AddressBook } from "./addresses.ts";
-import { CertificateReloader, type PortTls } from "./certs/reloader.ts";
+import type { CertificateReloader, PortTls } from "./certs/reloader.ts";
+import { loadCertificates } from "./certs/startup.ts";
 import { bindAddressOf } from "./config/address.ts";
 import { anonymousRole, type ClusterConfig, type MemberConfig } from "./config/types.ts";
 import {
@@ -126,7 +127,7 @@ export async function startServer(options: ServerOptions): Promise<Server> {
   const { config, id, log } = options;
   const self = config.members.find((member) => member.id === id);
   if (self === undefined) throw new Error(`${id} is not listed under members in the cluster file`);
-  const certificates = certificatesOf(options, self.http.host);
+  const certificates = await certificatesOf(options, self.http.host);
   // Opening the directory runs mostly on other threads, so load the modules concurrently.
   const [directory, modules] = await Promise.all([
     openDataDirectory({ ...directoryOptionsOf(options), entriesBefore: entriesBeforeSnapshot }),
@@ -150,11 +151,14 @@ export async function startServer(options: ServerOptions): Promise<Server> {
  * Loads the node's certificates, or returns undefined if `security.tls` is not set. Throws CertificateError
  * if they are invalid.
  */
-function certificatesOf({ config, id, log }: ServerOptions, host: string): CertificateReloader | undefined {
+async function certificatesOf(
+  { config, id, log }: ServerOptions,
+  host: string,
+): Promise<CertificateReloader | undefined> {
   const { clusterName, security } = config;
   if (security.tls === undefined) return undefined;
   const self = { clusterName, id, memberIdentity: security.memberIdentity };
-  return new CertificateReloader({ folder: join(security.tls, id), self, host, hosts: security.hosts, log });
+  return loadCertificates({ folder: join(security.tls, id), self, host, hosts: security.hosts, log });
 }
 
 class RunningServer implements Server {

@@ -69,7 +69,7 @@ async function plan(
 ): Promise<readonly Step[]> {
   const { config, configSource, self } = target;
   if (options.rollback === true) return planRollback(target, await probeAll(config.members), options);
-  const certificates = planCertificates(target, output);
+  const certificates = await planCertificates(target, output);
   const program = planProgram();
   const health = await probeAll(config.members);
   const established = [...health].flatMap(([id, state]) =>

@@ -2,6 +2,7 @@
 import { existsSync, readdirSync, readFileSync, rmdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { readNodeFolder } from "../../server/certs/folder.ts";
+import { handshakeErrorOf } from "../../server/certs/handshake.ts";
 import { nameMismatchOf } from "../../server/certs/names.ts";
 import { replaceFile } from "../../server/storage/files.ts";
 import type { Output } from "../output.ts";
@@ -12,11 +13,11 @@ import type { Target } from "./target.ts";
 /** Nothing else is installed, least of all a `ca.key` that was copied by mistake. */
 const fileNames = ["ca.crt", "admin.hash", "sequencer.key", "http.crt", "http.key", "node.crt", "node.key"];
 
-/** Throws CertificateError if the node would reject the certificates. */
-export function planCertificates(
+/** Throws CertificateError if the node, or its peers, would reject the certificates. */
+export async function planCertificates(
   { config, self, certificatesPath, deliveryPath }: Target,
   output: Pick<Output, "note">,
-): readonly Step[] {
+): Promise<readonly Step[]> {
   if (certificatesPath === undefined) return [];
   const { memberIdentity, hosts } = config.security;
   const isDelivered = deliveryPath !== certificatesPath && existsSync(join(deliveryPath, "node.key"));
@@ -29,10 +30,13 @@ export function planCertificates(
     );
   const member = { clusterName: config.clusterName, id: self.id, memberIdentity };
   const folder = isDelivered ? deliveryPath : certificatesPath;
-  const mismatch = nameMismatchOf(folder, readNodeFolder(folder, member, new Date()), {
-    host: self.http.host,
-    hosts,
-  });
+  const certificates = readNodeFolder(folder, member, new Date());
+  const chainError = await handshakeErrorOf(folder, certificates);
+  if (chainError !== undefined) {
+    if (config.members.length > 1) throw chainError;
+    output.note("warning", `warning: ${chainError.message}`);
+  }
+  const mismatch = nameMismatchOf(folder, certificates, { host: self.http.host, hosts });
   if (mismatch !== undefined) output.note("warning", `warning: ${mismatch.text}`);
   if (!isDelivered) return [];
   const text = `move the certificates from ${deliveryPath} to ${certificatesPath}`;

@@ -15,6 +15,8 @@ export interface ConnectionHandlers {
 }
 
 const clusterContexts = new WeakMap<NodeCertificates, SecureContext>();
+/** The members' addresses whose last connection was not verified by the usual context. */
+const exceptions = new WeakMap<NodeCertificates, Set<string>>();
 let defaultContext: SecureContext | undefined;
 
 /** Returns a function that closes the connection, or cancels the attempt. */
@@ -26,13 +28,23 @@ export function connectToClientPort(
   const contexts = [clusterContextOf, getDefaultContext];
   // The other member's certificate usually has the same issuer as this member's.
   if (certificates.http !== certificates.member) contexts.reverse();
+  const key = `${address.host} ${address.port}`;
+  const reversed = exceptions.get(certificates) ?? new Set();
+  exceptions.set(certificates, reversed);
+  const [usual] = contexts;
+  if (reversed.has(key)) contexts.reverse();
   const messages = new Set<string>();
   let current: Socket | undefined;
   let isCanceled = false;
   const attempt = (): void => {
-    const socket = connect({ ...address, secureContext: contexts.shift()?.(certificates) });
+    const contextOf = contexts.shift();
+    const socket = connect({ ...address, secureContext: contextOf?.(certificates) });
     current = socket;
-    socket.once("secureConnect", () => handlers.connected(socket));
+    socket.once("secureConnect", () => {
+      if (contextOf === usual) reversed.delete(key);
+      else reversed.add(key);
+      handlers.connected(socket);
+    });
     socket.on("error", ({ message }) => {
       if (isCanceled) return;
       messages.add(message);

@@ -9,6 +9,7 @@ import type { Target } from "../../../src/cli/install/target.ts";
 import { prepareForExternalCa, renewCertificates } from "../../../src/server/certs/authority.ts";
 import { type NodeCertificates, readNodeFolder } from "../../../src/server/certs/folder.ts";
 import { CertificateReloader } from "../../../src/server/certs/reloader.ts";
+import { loadCertificates } from "../../../src/server/certs/startup.ts";
 import { OpensslCa } from "../../support/openssl.ts";
 
 const hourMs = 3_600_000;
@@ -141,7 +142,7 @@ describe("certificates from an external CA", () => {
     expect(() => read(files)).not.toThrow(/holdfast cert/);
   });
 
-  it("are accepted as a delivery by holdfast install, which warns about a host that they do not cover", () => {
+  it("are accepted as a delivery by holdfast install, which warns about a host that they do not cover", async () => {
     const config = { clusterName: "test", security: { memberIdentity: self.memberIdentity, hosts: [] } };
     const target = {
       config,
@@ -152,7 +153,7 @@ describe("certificates from an external CA", () => {
 
     const note = vi.fn();
 
-    const steps = planCertificates(target as unknown as Target, { note });
+    const steps = await planCertificates(target as unknown as Target, { note });
 
     expect(note).toHaveBeenCalledWith("warning", expect.stringContaining("clients that connect to 10.0.0.1"));
     expect(steps).toMatchObject([{ text: expect.stringContaining("move the certificates") }]);
@@ -198,6 +199,38 @@ describe("a renewal under a constrained intermediate", () => {
     expect(await renew({}, issuedUnder(constraint))).toEqual({ events: ["tls-kept"], key: leaf.key });
   });
 
+  it("is reported at startup if peers would reject it", async () => {
+    const [folder, log] = [folderWith(issuedUnder("extendedKeyUsage=serverAuth")), vi.fn()];
+
+    await loadCertificates({ folder, self, host: "n1.locks.example", log });
+
+    expect(log.mock.calls).toEqual([
+      ["warn", "tls-chain", { text: expect.stringContaining("would be rejected") }],
+    ]);
+  });
+
+  it("is installed only on a single node if peers would reject it", async () => {
+    const deliveryPath = folderWith(issuedUnder("extendedKeyUsage=serverAuth"));
+    const note = vi.fn();
+    const install = (members: readonly object[]) => {
+      const target = {
+        config: {
+          clusterName: "test",
+          members,
+          security: { memberIdentity: self.memberIdentity, hosts: [] },
+        },
+        self: { ...self, http: { host: "n1.locks.example" } },
+        certificatesPath: join(directory, "installed"),
+        deliveryPath,
+      };
+      return planCertificates(target as unknown as Target, { note });
+    };
+
+    await expect(install([{}, {}, {}])).rejects.toThrow("would be rejected");
+    expect(await install([{}])).toHaveLength(1);
+    expect(note.mock.calls).toEqual([["warning", expect.stringContaining("would be rejected")]]);
+  });
+
   it("is loaded if it meets the constraints", async () => {
     const files = issuedUnder("nameConstraints=critical,permitted;DNS:locks.example");
 
@@ -208,6 +241,25 @@ describe("a renewal under a constrained intermediate", () => {
     const constraint = "extendedKeyUsage=serverAuth";
 
     expect((await renew(issuedUnder(constraint), issuedUnder(constraint))).events).toEqual(["tls-renewed"]);
+  });
+});
+
+describe("a node that starts with a mismatched key", () => {
+  const renewed = openssl.leaf(names, { by: issuing });
+  const start = (folder: string) =>
+    loadCertificates({ folder, self, host: "n1.locks.example", log: vi.fn() });
+
+  it("waits for the rest of a renewal", async () => {
+    const folder = folderWith({ "node.key": renewed.key });
+
+    const starting = start(folder);
+    writeFileSync(join(folder, "node.crt"), renewed.certificate + intermediates);
+
+    expect((await starting).current.member.key).toBe(renewed.key);
+  });
+
+  it("fails if the certificate does not follow", async () => {
+    await expect(start(folderWith({ "node.key": renewed.key }))).rejects.toThrow("does not match node.crt");
   });
 });
 
