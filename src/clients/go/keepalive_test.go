@@ -162,7 +162,9 @@ func TestAloneReplacesAStalledHandshakeWithThatOfAKeepAlive(t *testing.T) {
 		return conn
 	}
 	connect(probeRequest, time.Minute)
-	second := connect(renewalOf(n), 3*time.Second)
+	renewal := renewalOf(n)
+	renewal.timeout = 3 * time.Second
+	second := connect(renewal, time.Minute)
 	if err := <-results; !errors.Is(err, errHandshakeStalled) {
 		t.Error(err)
 	}
@@ -210,6 +212,33 @@ func TestAloneExplainsALapseToTheWork(t *testing.T) {
 	<-ctx.Done()
 	expected := `not renewed in time: last renewed \S+ s ago; tried ` + server.URL + ` \(.*502.*\); the client was stalled for \d\d\.\d s`
 	if err := context.Cause(ctx); !errors.Is(err, ErrLost) || !regexp.MustCompile(expected).MatchString(err.Error()) {
+		t.Error(err)
+	}
+}
+
+func TestAloneLateCopyKeepsASlowHandshake(t *testing.T) {
+	t.Parallel()
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	check(t, err)
+	defer listener.Close()
+	address := "https://" + listener.Addr().String()
+	n, err := newNodes(Options{Endpoints: []string{address}})
+	check(t, err)
+	ctx, abandon := context.WithCancel(background)
+	defer abandon()
+	first := make(chan error, 1)
+	go func() {
+		_, err := n.exchange(ctx, address, renewalOf(n), time.Minute)
+		first <- err
+	}()
+	conn, err := listener.Accept()
+	check(t, err)
+	defer conn.Close()
+	if _, err := n.exchange(ctx, address, renewalOf(n), 60*time.Millisecond); !errors.Is(err, context.DeadlineExceeded) {
+		t.Error(err)
+	}
+	abandon()
+	if err := <-first; errors.Is(err, errHandshakeStalled) {
 		t.Error(err)
 	}
 }

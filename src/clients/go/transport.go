@@ -172,7 +172,7 @@ func (t *transport) sendMessage(message *http.Request, r request, timeout time.D
 	pool := t.polls
 	switch {
 	case r.isRenewal:
-		pool, d.priority, d.leaseLeft = t.renewals, forKeepAlive, timeout
+		pool, d.priority, d.leaseLeft = t.renewals, forKeepAlive, r.timeout
 	case r.isCall():
 		pool = t.calls
 	case r.held > 0:

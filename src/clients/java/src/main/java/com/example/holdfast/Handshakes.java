@@ -21,7 +21,6 @@ final class Handshakes {
   /** One request's need for a handshake. */
   static final class Turn {
     private final Request request;
-    private final long leaseLeftMs;
     private final Runnable restartTimeout;
     /** Closed if the handshake is replaced. */
     private Connection connection;
@@ -29,7 +28,6 @@ final class Handshakes {
     Turn(Request request, Runnable restartTimeout) {
       this.request = request;
       this.restartTimeout = restartTimeout;
-      leaseLeftMs = request.isRenewal ? request.leaseEnd - Clock.now() : Long.MAX_VALUE;
     }
 
     private int rank() {
@@ -56,7 +54,7 @@ final class Handshakes {
         return idle;
       }
       boolean isNext = waiting.get(0) == turn;
-      long leftMs = current == null ? 0 : since + stalledMs(replacements, turn.leaseLeftMs) - Clock.now();
+      long leftMs = current == null ? 0 : since + stalledMs(replacements, turn.request.leaseLeftMs) - Clock.now();
       if (isNext && leftMs <= 0) {
         startNext();
         return null;

@@ -25,6 +25,8 @@ final class Request {
   boolean isRenewal;
   /** Set for a renewal. */
   long leaseEnd;
+  /** As of the renewal's start, so that its later copies do not abort the handshakes of earlier ones. */
+  long leaseLeftMs = Long.MAX_VALUE;
   /** Its connection is not kept. */
   boolean isProbe;
   /** Its form in a batch, or null. */
@@ -94,6 +96,7 @@ final class Request {
   Request renewal(long end) {
     isRenewal = true;
     leaseEnd = end;
+    leaseLeftMs = end - Clock.now();
     return this;
   }
 

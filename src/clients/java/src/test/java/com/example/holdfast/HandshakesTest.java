@@ -4,6 +4,7 @@ import static org.junit.Assert.assertSame;
 import static org.junit.Assert.assertThrows;
 import static org.junit.Assert.assertTrue;
 
+import java.io.InterruptedIOException;
 import java.net.InetAddress;
 import java.net.ServerSocket;
 import java.net.Socket;
@@ -42,6 +43,21 @@ public final class HandshakesTest {
     handshakes.add(turn);
     Connection idle = new Connection(InetAddress.getLoopbackAddress());
     assertSame(idle, handshakes.await(turn, () -> idle));
+  }
+
+  @Test(timeout = 60_000)
+  public void aLateCopyWaitsForASlowHandshake() throws Exception {
+    Handshakes handshakes = new Handshakes();
+    Request renewal = Request.get("/").renewal(Clock.now() + 15_000);
+    Handshakes.Turn slow = new Handshakes.Turn(renewal, () -> {});
+    handshakes.add(slow);
+    handshakes.await(slow, () -> null);
+    renewal.leaseEnd = Clock.now();
+    Handshakes.Turn copy = new Handshakes.Turn(renewal, () -> {});
+    handshakes.add(copy);
+
+    Thread.currentThread().interrupt(); // Throws only if the copy waits.
+    assertThrows(InterruptedIOException.class, () -> handshakes.await(copy, () -> null));
   }
 
   private static Future<?> send(Exchange exchange) {
