@@ -127,6 +127,8 @@ export class Holdings {
       if (had !== undefined) return { kind: "had", holding: had };
       const own = this.#selfConflict(resource);
       if (own !== undefined) return own;
+      // An agent that requests a lock again no longer relies on the lapsed one, which would block it.
+      this.releaseLapsed([resource.lock]);
       const known = this.#pending.get(resource.lock);
       const pending = known ?? this.#begin(request);
       const holding = await this.#awaitResult(pending, {

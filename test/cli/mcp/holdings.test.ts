@@ -116,19 +116,22 @@ it.each([
   expect(reported).toEqual([text]);
 });
 
-it("a lock that was lost in an outage is released when the agent releases it, and no earlier", async () => {
-  const cluster = await createTestCluster({ members: 1 });
-  const agent = createAgent(cluster);
-  await cluster.until(run(cluster, agent, { agent: 0, path: "a", does: "take" }));
-  const [release] = agent.holdings.held.map(({ lock }) => vi.spyOn(lock, "release"));
-  cluster.partition(agent.holdfast);
-  await cluster.advance(30_000);
-  expect(release).not.toHaveBeenCalled();
+it.each(["release", "take"] as const)(
+  "a lock that was lost in an outage is released by the next %s, and no earlier",
+  async (does) => {
+    const cluster = await createTestCluster({ members: 1 });
+    const agent = createAgent(cluster);
+    await cluster.until(run(cluster, agent, { agent: 0, path: "a", does: "take" }));
+    const [release] = agent.holdings.held.map(({ lock }) => vi.spyOn(lock, "release"));
+    cluster.partition(agent.holdfast);
+    await cluster.advance(30_000);
+    expect(release).not.toHaveBeenCalled();
 
-  await cluster.until(run(cluster, agent, { agent: 0, path: "a", does: "release" }));
+    await cluster.until(run(cluster, agent, { agent: 0, path: "a", does }));
 
-  expect(release).toHaveBeenCalledOnce();
-});
+    expect(release).toHaveBeenCalledOnce();
+  },
+);
 
 it("agents never hold overlapping paths, and leave nothing locked after releasing their locks", async () => {
   await fc.assert(
