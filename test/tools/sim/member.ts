@@ -128,6 +128,8 @@ export class SimMember {
   #knownVersion = 1;
   #backlog: (() => void)[] = [];
   #tickMissed = false;
+  /** When the snapshot in progress began. */
+  snapshotSinceMs: number | undefined;
   /** The number of side effects until the process crashes mid-turn. Undefined if no crash is scheduled. */
   #fuse: number | undefined;
 
@@ -274,6 +276,8 @@ export class SimMember {
         probe: (member) => this.#o.probe(this, member),
         peers: () => this.#o.peers(this),
         trace: (event) => {
+          if (event.kind === "snapshot-begun") this.snapshotSinceMs = scheduler.now;
+          if (event.kind === "snapshot-made") this.snapshotSinceMs = undefined;
           journal?.traced(event);
           recorder.traced(this, event);
         },

@@ -2,7 +2,7 @@
  * Checks a client's view of a cluster with one sick member. The client sends writes over the simulated network
  * and follows redirects. Once the cluster has had time to react:
  * - `fit-leader`: the sick member does not lead.
- * - `quorum-serves`: every write completes at the usual speed.
+ * - `quorum-serves`: every write completes at the usual speed, unless the leader's log fills during its own snapshot.
  * - `leader-stays`: there is no further election.
  */
 import { catchUpMsMax, progressOf } from "./catch-up.ts";
@@ -13,6 +13,9 @@ import { Violation } from "./recorder.ts";
 import type { Sickness } from "./sickness.ts";
 
 export const serviceClientName = "probe";
+
+/** How long a snapshot excuses a full log. Some plans limit the log to a few dozen entries. */
+const snapshotMsMax = 1_000;
 
 interface Recovery {
   readonly curedMs: number;
@@ -67,6 +70,7 @@ export class ServiceCheck {
     // A slow disk takes at least eight ticks.
     scheduler.after(4 * this.#plan.tickMs, () => {
       if (result === "applied") return recorder.count("fast write beside a sick member");
+      if (result === "awaits snapshot") return;
       if (this.#sickness.sinceMs === sinceMs && this.#sickness.active !== undefined)
         throw new Violation("quorum-serves", `a write got ${result} beside a member with ${active}`);
     });
@@ -88,17 +92,20 @@ export class ServiceCheck {
   }
 
   #write(member: SimMember | undefined, redirectsLeft: number, done: (result: string) => void): void {
-    const { members, network } = this.#world;
+    const { members, network, scheduler } = this.#world;
     if (member === undefined) return done("no leader");
     network.carry(serviceClientName, member.name, () =>
       member.receive((driver) =>
-        driver.propose({ kind: "advance-time" }, (reply) =>
+        driver.propose({ kind: "advance-time" }, (reply) => {
+          const isLogFull = reply.kind === "overloaded" && reply.reason === "log-full";
+          const snapshotMs = scheduler.now - (member.snapshotSinceMs ?? -Infinity);
           network.carry(member.name, serviceClientName, () => {
+            if (isLogFull && snapshotMs < snapshotMsMax) return done("awaits snapshot");
             if (reply.kind !== "not-leader" || redirectsLeft === 0) return done(reply.kind);
             const leader = members.find(({ name }) => name === reply.leader);
             this.#write(leader, redirectsLeft - 1, done);
-          }),
-        ),
+          });
+        }),
       ),
     );
   }
