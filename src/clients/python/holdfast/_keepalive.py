@@ -20,7 +20,8 @@ from ._errors import HoldfastError
 from ._keepalive_routes import BACKGROUND_SECONDS, KeepAlive, KeepAliveRoutes, redirect_target
 from ._transport import Abandoned
 
-_STOP_CHECK_SECONDS = 0.1
+# Rare, because a pending try notices a stop much sooner. Every check wakes a thread.
+_STOP_CHECK_SECONDS = 1.0
 
 
 class _Copy:
@@ -111,6 +112,8 @@ class KeepAliveCall:
             pause = retry_seconds(pauses, has_untried, reply.body.get("retryAfterMs", 0) if reply else 0)
             pauses += pause > 0
             self._sleep(pause)
+        if self._is_over():
+            self._done.set()
 
     def _try(self, copy: _Copy, origin: str) -> Reply | None:
         def stop() -> bool:
