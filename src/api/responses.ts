@@ -115,6 +115,11 @@ const delayedBy = {
   ...shape({ claimId: text, sessionRef, label: text, reason: text }, { token, owner: text, note: text }),
   description: "The ended hold that is delaying the next grant, and the reason it ended.",
 } as const;
+const handBacks = {
+  ...listOf(ref("HandBack")),
+  description:
+    "Up to 100 ended holds whose holders may still be working. Present during any lock-delay or hand-back, but not in lists.",
+} as const;
 const waitsFor = {
   ...ref("Wait"),
   description: "What this holder's `owner` is waiting for in turn: the next link in the wait-for chain.",
@@ -337,10 +342,25 @@ export const responseSchemas = {
       waitedMs,
       availableInMs,
       delayedBy,
+      handBacks,
       note,
       noteFence: { ...fence, description: "Fencing token of the hold that wrote the note." },
       noteAt: wallTime,
     },
+  ),
+  HandBack: shape(
+    { fence, leftMs: { ...count, description: "Time until the former holder's lease expires." } },
+    { token, claimId: text, sessionRef, label: text },
+  ),
+  EndedHandBack: shape(
+    {
+      name: text,
+      fence,
+      ended: { type: "boolean", description: "False if there was no such hand-back, as after a retry." },
+      delayMs: { ...count, description: "Time remaining in this hold's lock-delay or minimum hold time." },
+      revision,
+    },
+    { mutualExclusion },
   ),
   Locks: page("Lock"),
   NoteReservation: shape({
@@ -385,7 +405,11 @@ export const responseSchemas = {
       queueLength: count,
       revision,
     },
-    { queue: listOf(shape({ ...queued, permits: count }, { token, owner: text, standby })), waitedMs },
+    {
+      queue: listOf(shape({ ...queued, permits: count }, { token, owner: text, standby })),
+      waitedMs,
+      handBacks,
+    },
   ),
   Semaphores: page("Semaphore"),
   DeletedSemaphore: shape({ semaphore: text, state: literal("deleted"), revision }),

@@ -141,6 +141,7 @@ export const routeResponses: Readonly<Record<RouteId, RouteResponses>> = {
     codes: ["not-found", "claim-ended", "claim-lost", "config-conflict"],
     by: "write",
   },
+  "end-hand-back": { ok: { 200: "EndedHandBack" }, codes: ["config-conflict"], by: "write" },
   "sign-claim": {
     ok: { 200: "HeldClaim" },
     codes: ["not-found", "not-holder", "claim-ended", "claim-lost"],

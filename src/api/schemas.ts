@@ -201,6 +201,8 @@ export const removeNotesBody = object({
   olderThanMs: duration("Matches notes written at least this long ago."),
 });
 
+const holdFence = { type: "integer", minimum: 0, maximum: Number.MAX_SAFE_INTEGER } as const;
+
 export const revokeBody = object(
   {
     inMs: duration("Grace period before the hold ends. Default: 0, which ends the hold immediately.", {
@@ -217,8 +219,22 @@ export const revokeBody = object(
       description:
         "Asserts that the holder has stopped working, so the resource becomes available as soon as its lock-delay has elapsed.",
     },
+    fence: { ...holdFence, description: "Revokes the claim only if its hold has this fencing token." },
   },
   ["reason"],
+);
+
+export const endHandBackBody = object(
+  {
+    fence: { ...holdFence, description: "Fencing token of the ended hold, from the resource's `handBacks`." },
+    reason: {
+      type: "string",
+      minLength: 1,
+      maxLength: labelMax,
+      description: "Logged, along with the name of your access token.",
+    },
+  },
+  ["fence", "reason"],
 );
 
 export const killSessionBody = object(

@@ -85,6 +85,8 @@ export type JobView = ResponseOf<"Job">;
 export type JobRunView = ResponseOf<"JobRun">;
 export type JobsView = ResponseOf<"Jobs">;
 export type RemovedJobView = ResponseOf<"RemovedJob">;
+export type HandBackView = ResponseOf<"HandBack">;
+export type EndedHandBackView = ResponseOf<"EndedHandBack">;
 export type CheckView = ResponseOf<"CheckResult">;
 
 export type ClusterView = ResponseOf<"Cluster">;

@@ -57,7 +57,7 @@ export const logEvents = {
 
   "session-expired": "A session expired while it had claims.",
   "session-killed": "An operator killed a session.",
-  "holder-gone": "An operator killed a session with `--holder-is-gone`.",
+  "holder-gone": "An operator killed a session or ended a hand-back with `--holder-is-gone`.",
   "max-hold": "A hold reached its maximum duration.",
   revoked: "An operator revoked a claim.",
   "lease-over": "A Redis key expired.",

@@ -824,6 +824,7 @@ describe("log dump", () => {
       "start-job": { kind: "start-job", ...session, claimId, overdueAfterMs: 1_000, jobsMax: 1 },
       "report-job": { kind: "report-job", ...session, claimId, report: { outcome: "failed" } },
       "remove-job": { kind: "remove-job", wallMs, name: "old" },
+      "end-hand-back": { kind: "end-hand-back", wallMs, name: "old", fence: 7, note: "why" },
       "set-token": {
         kind: "set-token",
         wallMs,
@@ -911,6 +912,7 @@ describe("log dump", () => {
       { kind: "start-job", ...ref },
       { kind: "report-job", ...ref },
       { kind: "remove-job", name: "old" },
+      { kind: "end-hand-back", fence: 7 },
       { kind: "set-token", name: "ci" },
       { kind: "delete-token" },
       { kind: "write-note", text: "done", ...ref },

@@ -28,6 +28,7 @@ const selfCleaningCommands = new Set([
   "ls",
   "recover",
   "release",
+  "revoke",
   "semaphore",
   "session",
   "show",

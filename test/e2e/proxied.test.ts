@@ -105,6 +105,7 @@ describe("a follower", () => {
     "sign-claim": { sessionId },
     "kill-session": { reason: "x" },
     "revoke-claim": { reason: "x" },
+    "end-hand-back": { fence: 1, reason: "x" },
     "end-token-sessions": { reason: "x" },
     "remove-notes": { lock: "x" },
     "set-semaphore": { capacity: 2 },

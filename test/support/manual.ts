@@ -1,4 +1,5 @@
 /** The pages of the manual, for tests that check their content or run their examples. */
+import { execFileSync } from "node:child_process";
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { compileFunction } from "node:vm";
@@ -48,4 +49,10 @@ export function migrationRows(heading: string): readonly (readonly (readonly str
 export async function evaluate(code: string, variables: Readonly<Record<string, unknown>>): Promise<unknown> {
   const body = `return ${code.replace("=> …", "=> work()").replace("…", "work")}`;
   return compileFunction(body, Object.keys(variables))(...Object.values(variables));
+}
+
+/** Returns the arguments that a shell passes to the CLI for a command line from the manual or from a message. */
+export function argumentsOf(line: string): readonly string[] {
+  const script = `holdfast() { printf '%s\\0' "$@"; }\n${line}`;
+  return execFileSync("sh", ["-c", script], { encoding: "utf8" }).split("\0").slice(0, -1);
 }

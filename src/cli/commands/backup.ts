@@ -10,6 +10,7 @@ import { countSessions } from "../../core/locks/records.ts";
 import { mustSucceed } from "../api-failure.ts";
 import { downloadBackup, snapshotTimeoutMs } from "../backup/download.ts";
 import { formatRestoreWarnings, readRestorable, tokenNamesOf } from "../backup/restorable.ts";
+import { formatRestoreEffects, previewRestore } from "../backup/restore-effects.ts";
 import { listBackups, nextBackupPath, pruneBackups } from "../backup/retention.ts";
 import { backupTargetOf, storeBackup } from "../backup/target.ts";
 import { unusableFileFailure } from "../backup/unusable-file.ts";
@@ -102,10 +103,12 @@ export async function restore({ operands, options, output }: Invocation<NodeComm
     others.length === 0
       ? ""
       : `\nRestore the same file for ${others.join(", ")}: all initial members bootstrap the new cluster together.`;
+  const warnings = formatRestoreWarnings(state);
+  const effects = previewRestore(state, Date.now());
   output.line(
-    { id: name, clusterName, data: options.data, incarnation, backup: from },
+    { id: name, clusterName, data: options.data, incarnation, backup: from, ...effects },
     `Restored ${options.data} for ${name} from cluster ${clusterId} at log index ${last.index}.\n` +
-      `${formatRestoreWarnings(loaded.state)}${all}\n${formatStartHint(options)}`,
+      `${[warnings, ...formatRestoreEffects(effects)].join("\n")}${all}\n${formatStartHint(options)}`,
   );
 }
 

@@ -2,9 +2,11 @@
  * `holdfast install`: brings this host to the state in which it runs one node under systemd. The same command
  * installs, joins, upgrades, rolls back, reconfigures and restores. `../install/step.ts` explains how.
  */
+
 import { readFileSync } from "node:fs";
 import { readIdentity } from "../../server/storage/identity.ts";
 import { formatRestoreWarnings, readRestorable } from "../backup/restorable.ts";
+import { formatRestoreEffects, previewRestore } from "../backup/restore-effects.ts";
 import type { Invocation } from "../declare.ts";
 import { exitCodes } from "../exit-codes.ts";
 import { checkArchive, planProgram, planUnit } from "../install/archive.ts";
@@ -57,7 +59,9 @@ export async function install({ options, output }: Invocation<InstallOptions>): 
 async function originOf({ join, restore, despiteClock }: InstallOptions, output: Output): Promise<Origin> {
   if (restore === undefined) return { kind: join === true ? "join" : "bootstrap" };
   const { loaded, sha256, content } = await readRestorable(restore, despiteClock === true);
-  output.note("warning", formatRestoreWarnings(loaded.state));
+  const warnings = formatRestoreWarnings(loaded.state);
+  const effects = previewRestore(loaded.state, Date.now());
+  output.note("warning", [warnings, ...formatRestoreEffects(effects)].join("\n"), { ...effects });
   return { kind: "restore", path: restore, sha256, content };
 }
 

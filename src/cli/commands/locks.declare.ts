@@ -281,13 +281,18 @@ export const lockCommands: CommandTable = {
       "before the deadline, and the lock then becomes available. Without --in, the hold ends immediately, but the lock is not",
       "granted again until the holder has been notified or its lease has expired. With --holder-is-gone, it becomes available after",
       "its lock-delay. If the holder is in fact alive, two clients run concurrently until it is notified, and only fencing tokens",
-      "protect their writes.",
+      "protect their writes. --holder-is-gone also ends the hand-back of a hold that has already ended, for example in a restore.",
+      "It applies to one hold, and never shortens --at-least.",
     ],
     operands: { name: "lock or semaphore name" },
     options: {
       "--reason <text>": ["reason shown to the holder", required],
       "--in <duration>": "grace period for the holder (default: none)",
       "--claim <id>": "the claim to revoke, if there are several holders",
+      "--fence <number>": [
+        "the fencing token of the hold or hand-back; a retry then cannot affect the next holder",
+        integerRange(0, Number.MAX_SAFE_INTEGER),
+      ],
       "--holder-is-gone": "assert that the holder is dead, and do not wait for its lease to expire",
     },
     examples: {

@@ -92,8 +92,13 @@ async function lastChanges(
     : ["", "recent changes", ...events.map((one) => `  ${formatChangeLine(one)}`)];
 }
 
-/** Formats the tables of holders and waiters. */
-function claimants({ holders, queue = [], queueLength }: LockView | SemaphoreView): readonly string[] {
+/** Formats the tables of holders, hand-backs and waiters. */
+function claimants({
+  holders,
+  handBacks = [],
+  queue = [],
+  queueLength,
+}: LockView | SemaphoreView): readonly string[] {
   const isNumbered = holders.some((one) => "slots" in one);
   const hasTokens = [...holders, ...queue].some(({ token }) => token !== undefined);
   const held = holders.map((one) => ({
@@ -116,6 +121,13 @@ function claimants({ holders, queue = [], queueLength }: LockView | SemaphoreVie
     ...("permits" in one ? { permits: one.permits } : { mode: one.mode }),
     for: age(one.waitedMs),
   }));
+  const ended = handBacks.map((one) => ({
+    fence: one.fence,
+    left: age(one.leftMs),
+    session: one.sessionRef,
+    label: one.label,
+    token: one.token,
+  }));
   const rest = queueLength - queue.length;
   const revocations = holders.flatMap(({ revoke, ...holder }) => {
     const who = formatClient(holder);
@@ -124,6 +136,7 @@ function claimants({ holders, queue = [], queueLength }: LockView | SemaphoreVie
   return [
     ...section("held by", held),
     ...revocations.map(printable),
+    ...section("hand-backs", ended),
     ...section("waiting", waiting),
     ...(queue.length > 0 && rest > 0 ? [`  and ${rest} more`] : []),
   ];

@@ -1,14 +1,24 @@
 /**
  * `holdfast revoke`: force-unlocks one hold of another client. The hold ends immediately or after a grace
- * period. The session's other holds are not affected.
+ * period. If it has already ended, `--holder-is-gone` ends its hand-back. The session's other holds are not
+ * affected.
  */
 
-import type { HeldClaimView, LockView, SemaphoreView } from "../../api/types.ts";
+import { encodeLockName } from "../../api/names.ts";
+import type {
+  EndedHandBackView,
+  HandBackView,
+  HeldClaimView,
+  LockView,
+  SemaphoreView,
+} from "../../api/types.ts";
 import { printable } from "../../base/printable.ts";
-import { problemOf } from "../../clients/typescript/values/index.ts";
+import { olderLeader, sendWithFallback } from "../../clients/typescript/protocol/index.ts";
+import { problemOf, viewOf } from "../../clients/typescript/values/index.ts";
 import { mustSucceed } from "../api-failure.ts";
 import type { Online } from "../declare.ts";
-import { CliError, exitCodes } from "../exit-codes.ts";
+import { CliError, exitCodes, usageError } from "../exit-codes.ts";
+import { forceUnlockCommand } from "../force-unlock.ts";
 import { connect, type HttpClient } from "../http-client.ts";
 import { age, formatClient } from "../messages.ts";
 import { claimIdOf, lockNameOf } from "../operands.ts";
@@ -18,22 +28,59 @@ export interface RevokeOptions {
   readonly reason: string;
   readonly in?: number;
   readonly claim?: string;
+  readonly fence?: number;
   readonly holderIsGone?: boolean;
 }
 
-type Holder = LockView["holders"][number] | SemaphoreView["holders"][number];
+type ResourceView = LockView | SemaphoreView;
+type Holder = ResourceView["holders"][number];
 
-export async function revoke({ operands, options, output }: Online<RevokeOptions>): Promise<void> {
+interface Revocation extends Online<RevokeOptions> {
+  readonly client: HttpClient;
+  readonly name: string;
+  readonly resource: ResourceView;
+}
+
+const choicesShown = 10;
+
+export async function revoke(invocation: Online<RevokeOptions>): Promise<void> {
+  const { operands, options } = invocation;
+  const { fence, holderIsGone = false } = options;
   const name = lockNameOf(operands[0]);
-  const { reason, in: inMs = 0, holderIsGone } = options;
+  const claimId = options.claim && claimIdOf(options.claim);
+  if (claimId !== undefined && fence !== undefined)
+    throw usageError("pass either --claim or --fence, not both");
   const client = connect(options);
-  const holder = selectHolder(name, await holdersOf(client, name), options.claim && claimIdOf(options.claim));
+  const resource = await fetchResource(client, name);
+  const revocation = { ...invocation, client, name, resource };
+  const isChosen = (one: Holder | HandBackView): boolean =>
+    (claimId === undefined || one.claimId === claimId) && (fence === undefined || one.fence === fence);
+  const holders = resource.holders.filter(isChosen);
+  const handBacks = holderIsGone ? (resource.handBacks ?? []).filter(isChosen) : [];
+  if (holders.length + handBacks.length > 1) throw ambiguityFailure(name, holders, handBacks);
+  if (holders[0] !== undefined) return revokeHold(revocation, holders[0]);
+  // The view lists only the first hand-backs, and not always with their claims.
+  const chosen = holderIsGone
+    ? (handBacks[0]?.fence ?? fence ?? (await fenceOfClaim(revocation, claimId)))
+    : undefined;
+  if (chosen === undefined) throw notHeldFailure(revocation);
+  return endHandBack(revocation, chosen);
+}
+
+async function fetchResource(client: HttpClient, name: string): Promise<ResourceView> {
+  const asLock = await client.request({ method: "GET", path: lockPath(name), isUrgent: true });
+  if (problemOf(asLock).code !== "kind-mismatch") return mustSucceed<LockView>(asLock).body;
+  const asSemaphore = await client.request({ method: "GET", path: semaphorePath(name), isUrgent: true });
+  return mustSucceed<SemaphoreView>(asSemaphore).body;
+}
+
+async function revokeHold({ client, name, options, output }: Revocation, holder: Holder): Promise<void> {
+  const { reason, in: inMs = 0, holderIsGone } = options;
+  const { claimId, fence } = holder;
+  const body = { reason, inMs, holderIsGone };
+  const request = { method: "POST", path: `/v1/claims/${encodeURIComponent(claimId)}:revoke`, body } as const;
   const response = mustSucceed<HeldClaimView>(
-    await client.request({
-      method: "POST",
-      path: `/v1/claims/${encodeURIComponent(holder.claimId)}:revoke`,
-      body: { reason, inMs, holderIsGone },
-    }),
+    await sendWithFallback(client.request, { ...request, body: { ...body, fence } }, request),
   );
   const { revoke: left } = response.body;
   const who = formatClient(holder);
@@ -43,34 +90,88 @@ export async function revoke({ operands, options, output }: Online<RevokeOptions
       ? "The holder is notified on its next renewal. The lock becomes available once the holder has stopped."
       : holderIsGone === true
         ? "The lock becomes available after its lock-delay."
-        : "The lock becomes available once the holder is notified or its lease expires. If you know that the holder is dead, repeat this command with --holder-is-gone.";
+        : `The lock becomes available once the holder is notified or its lease expires. ${adviceFor(name, fence, reason)}`;
   output.data(
     response,
     `${left === undefined ? "revoked" : "revoking"} ${printable(name)} from ${who}${when}\n${availability}`,
   );
 }
 
-async function holdersOf(client: HttpClient, name: string): Promise<readonly Holder[]> {
-  const asLock = await client.request({ method: "GET", path: lockPath(name), isUrgent: true });
-  if (problemOf(asLock).code !== "kind-mismatch") return mustSucceed<LockView>(asLock).body.holders;
-  const asSemaphore = await client.request({ method: "GET", path: semaphorePath(name), isUrgent: true });
-  return mustSucceed<SemaphoreView>(asSemaphore).body.holders;
+function adviceFor(name: string, fence: number, reason: string): string {
+  return `If you know that the holder is dead, run:\n  ${printable(forceUnlockCommand(name, fence, reason))}`;
 }
 
-/** Selects which holder's claim to revoke. A shared lock or a semaphore can have several holders. */
-function selectHolder(name: string, holders: readonly Holder[], claimId: string | undefined): Holder {
-  const [first, ...more] = claimId === undefined ? holders : holders.filter((one) => one.claimId === claimId);
-  if (first !== undefined && more.length === 0) return first;
+/** Returns the claim's fencing token, if it is that of a listed hand-back. */
+async function fenceOfClaim(
+  { client, resource }: Revocation,
+  claimId: string | undefined,
+): Promise<number | undefined> {
+  if (claimId === undefined || resource.handBacks === undefined) return undefined;
+  const path = `/v1/claims/${encodeURIComponent(claimId)}?pollMs=0`;
+  const claim = viewOf<{ readonly fence?: number }>(await client.request({ method: "GET", path }));
+  return resource.handBacks.find(({ fence }) => fence === claim?.fence)?.fence;
+}
+
+async function endHandBack(
+  { client, name, resource, options, output }: Revocation,
+  fence: number,
+): Promise<void> {
+  const path = `/v1/hand-backs/${encodeLockName(name)}:end`;
+  const sent = await client.request({ method: "POST", path, body: { fence, reason: options.reason } });
+  const response = mustSucceed<EndedHandBackView>(
+    sent.status === 404 ? olderLeader(sent, "cannot end a hand-back") : sent,
+  );
+  const { ended, delayMs } = response.body;
+  // If a response was lost, the retry finds the hand-back already ended.
+  const result =
+    ended || resource.handBacks?.some((one) => one.fence === fence)
+      ? `ended the hand-back of ${printable(name)} with fencing token ${fence}`
+      : `${printable(name)} has no hold or hand-back with fencing token ${fence}; nothing was changed`;
+  output.data(
+    response,
+    delayMs === 0 ? result : `${result}\nIts lock-delay or --at-least time ends in ${age(delayMs)}.`,
+  );
+}
+
+/** A shared lock or a semaphore can have several holders and hand-backs. */
+function ambiguityFailure(
+  name: string,
+  holders: readonly Holder[],
+  handBacks: readonly HandBackView[],
+): CliError {
+  const choices = [
+    ...holders.slice(0, choicesShown).map((one) => `  --claim ${one.claimId}  ${formatClient(one)}`),
+    ...handBacks.slice(0, choicesShown).map(({ fence, leftMs, sessionRef, label = "", ...rest }) => {
+      const who = sessionRef === undefined ? "" : ` of ${formatClient({ ...rest, sessionRef, label })}`;
+      return `  --fence ${fence}  hand-back${who}, ${age(leftMs)} left`;
+    }),
+  ];
+  const count = holders.length + handBacks.length;
+  const what =
+    handBacks.length === 0 ? "holders: choose one with --claim" : "holders or hand-backs: choose one";
+  const more = count > choices.length ? [`  and ${count - choices.length} more`] : [];
+  const detail = [`"${printable(name)}" has ${count} ${what}`, ...choices, ...more].join("\n");
+  return new CliError({ exitCode: exitCodes.usage, code: "holder", detail });
+}
+
+function notHeldFailure(revocation: Revocation): CliError {
+  const { claim, fence } = revocation.options;
+  const by =
+    claim !== undefined ? ` by claim ${claim}` : fence === undefined ? "" : ` with fencing token ${fence}`;
   const detail =
-    first === undefined
-      ? `lock "${printable(name)}" is not held${claimId === undefined ? "" : ` by claim ${claimId}`}`
-      : `"${printable(name)}" has ${holders.length} holders: choose one with --claim\n${holders
-          .slice(0, 10)
-          .map((one) => `  --claim ${one.claimId}  ${formatClient(one)}`)
-          .join("\n")}`;
-  throw new CliError({
-    exitCode: first === undefined ? exitCodes.failed : exitCodes.usage,
-    code: "holder",
-    detail,
-  });
+    `lock "${printable(revocation.name)}" is not held${by}\n${explainDelay(revocation)}`.trimEnd();
+  return new CliError({ exitCode: exitCodes.failed, code: "holder", detail });
+}
+
+function explainDelay({ name, resource, options }: Revocation): string {
+  const { handBacks } = resource;
+  const isDelayed = "lock" in resource ? resource.availableInMs !== undefined : resource.cooling > 0;
+  if (!isDelayed) return "";
+  if (handBacks === undefined)
+    return "It is in a lock-delay or hand-back. To end a hand-back, upgrade every member to 0.6.0 or later.";
+  const [first] = handBacks;
+  if (first === undefined) return "It is in its lock-delay or --at-least time, which cannot be shortened.";
+  if (handBacks.length > 1)
+    return "It has several hand-backs. To list them, pass --holder-is-gone without --claim or --fence.";
+  return `It is in a hand-back for another ${age(first.leftMs)}. ${adviceFor(name, first.fence, options.reason)}`;
 }

@@ -158,6 +158,7 @@ function redactCommand(command: Command): object {
     case "found":
     case "advance-time":
     case "revoke":
+    case "end-hand-back":
     case "kill-session":
     case "kill-gone-session":
     case "cancel":

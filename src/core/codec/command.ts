@@ -143,7 +143,7 @@ const commands = new Kinds<UnstampedCommand>(
     },
     "delete-token": { name: tokenName },
     "change-keys": { keys },
-    revoke: { claimId: id, inMs: count, note, isGone: flag },
+    revoke: { claimId: id, inMs: count, note, isGone: flag, fence: added(count) },
     "write-note": {
       ...claimFields,
       name: maybe(name),
@@ -164,6 +164,7 @@ const commands = new Kinds<UnstampedCommand>(
     "start-job": { ...claimFields, overdueAfterMs: atLeastOne, jobsMax: count, isStep: added(flag) },
     "report-job": { ...claimFields, report: jobReport },
     "remove-job": { name },
+    "end-hand-back": { name, fence: count, note },
   },
   { first: 1, constants: { wallMs: 0 } },
 );

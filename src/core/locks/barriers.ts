@@ -112,7 +112,18 @@ export function lowerBarrier(state: LockState, barrier: Barrier, touched: Touche
 export function acknowledgeEnd(state: LockState, { grant }: Claim, touched: Touched): void {
   const { fence } = present(grant, "grant of a held claim");
   const barrier = state.barriers.get(fence);
-  if (barrier === undefined) return;
+  if (barrier !== undefined) clearHandBack(state, barrier, touched);
+}
+
+/** Returns the barrier that the hold with this fencing token left on the named resource, if it is still there. */
+export function findBarrier({ barriers }: ReadableState, name: string, fence: number): Barrier | undefined {
+  const barrier = barriers.get(fence);
+  return barrier?.resources.some(({ resource }) => resource.name === name) ? barrier : undefined;
+}
+
+/** Ends a barrier's hand-back period, but neither its lock-delay nor its minimum hold time. */
+export function clearHandBack(state: LockState, barrier: Barrier, touched: Touched): void {
+  const { fence } = barrier;
   barrier.handBackUntil = 0;
   for (const { resource } of barrier.resources) resource.barriers.byEnd = undefined;
   if (barrier.delayUntil <= state.now) lowerBarrier(state, barrier, touched);

@@ -49,6 +49,7 @@ export type UnstampedCommand =
   | CloseSessionCommand
   | KillCommand
   | RevokeCommand
+  | EndHandBackCommand
   | AcquireCommand
   | ReleaseCommand
   | ShrinkCommand
@@ -155,6 +156,19 @@ export interface RevokeCommand {
   readonly note: string;
   /** The operator asserts that the holder has stopped working. */
   readonly isGone: boolean;
+  /** Restricts the command to one hold, because a claim ID can be reused. Undefined before `revokeByFenceVersion`. */
+  readonly fence?: number | undefined;
+}
+
+/** An operator asserts that the holder of an ended hold has stopped. Its claim and session may be forgotten. */
+export interface EndHandBackCommand {
+  readonly kind: "end-hand-back";
+  /** One of the hold's resources. */
+  readonly name: string;
+  /** Identifies the hold. Fencing tokens are never reused, so a duplicate cannot affect another hold. */
+  readonly fence: number;
+  /** The operator's human-readable reason. */
+  readonly note: string;
 }
 
 /** Maximum number of resources in one claim. */

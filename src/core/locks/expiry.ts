@@ -82,6 +82,7 @@ export function endDueBefore(state: LockState, command: Command, touched: Touche
       for (const { resource } of state.table.claim(command.claimId)?.resources ?? [])
         endDueIn(state, resource);
       return;
+    case "end-hand-back":
     case "set-semaphore":
     case "delete-semaphore":
       return endDueIn(state, state.table.resource(command.name));

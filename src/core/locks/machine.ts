@@ -24,7 +24,7 @@ import { withResolvedNames } from "./names.ts";
 import { trimNoteNames } from "./note-store.ts";
 import type { Outcome } from "./outcomes.ts";
 import type { ClaimChange, LockState, Resource, Touched } from "./records.ts";
-import { revoke } from "./revoke.ts";
+import { endHandBack, revoke } from "./revoke.ts";
 import { deleteSemaphore, setSemaphore } from "./semaphores.ts";
 import {
   closeSession,
@@ -140,6 +140,8 @@ function execute(state: LockState, command: Exclude<Command, BootstrapCommand>, 
       return killSession(state, command, touched);
     case "revoke":
       return revoke(state, command, touched);
+    case "end-hand-back":
+      return endHandBack(state, command, touched);
     case "acquire":
       return acquire(state, command, touched);
     case "release":

@@ -65,6 +65,13 @@ export type Outcome =
   | { readonly kind: "not-writable"; readonly claim: Claim }
   | { readonly kind: "job"; readonly job: Job }
   | { readonly kind: "job-reported"; readonly claim: Claim }
+  | {
+      readonly kind: "hand-back-ended";
+      readonly name: string;
+      readonly fence: number;
+      readonly vouched: string;
+    }
+  | { readonly kind: "no-hand-back" }
   | { readonly kind: "job-removed"; readonly wasKnown: boolean }
   /** The claim is waiting, or a job cannot start because the claim is not for one exclusive lock. */
   | { readonly kind: "not-a-job"; readonly claim: Claim }

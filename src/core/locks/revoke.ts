@@ -3,8 +3,8 @@
  * revocation so that the holder can stop in time. The session's other holds are unaffected. See Guarantees
  * §8.
  */
-import { acknowledgeEnd } from "./barriers.ts";
-import type { RevokeCommand } from "./commands.ts";
+import { acknowledgeEnd, clearHandBack, findBarrier } from "./barriers.ts";
+import type { EndHandBackCommand, RevokeCommand } from "./commands.ts";
 import { endClaim, isLost } from "./endings.ts";
 import { endDueAround } from "./expiry.ts";
 import { markDeadline } from "./live-claims.ts";
@@ -17,11 +17,12 @@ import { addRevoked } from "./revoked.ts";
  * stopped. That assertion is accepted even after the hold has ended.
  */
 export function revoke(state: LockState, command: RevokeCommand, touched: Touched): Outcome {
-  const { claimId, inMs, note, isGone } = command;
+  const { claimId, inMs, note, isGone, fence } = command;
   const claim = state.table.claim(claimId);
   // Redis keys are not exposed as claims.
   if (claim === undefined || isKey(claim)) return { kind: "claim-unknown" };
   endDueAround(state, claim.session.id, touched);
+  if (fence !== undefined && claim.grant?.fence !== fence) return { kind: "claim-unknown" };
   if (claim.state === "ended") {
     if (claim.end?.reason !== "revoked")
       return isLost(claim)
@@ -41,4 +42,13 @@ export function revoke(state: LockState, command: RevokeCommand, touched: Touche
     markDeadline(state, claim);
   }
   return { kind: "revoked", claim };
+}
+
+/** Ends one hold's hand-back, on all of its resources. Never affects a live hold. Idempotent. */
+export function endHandBack(state: LockState, command: EndHandBackCommand, touched: Touched): Outcome {
+  const { name, fence, note } = command;
+  const barrier = findBarrier(state, name, fence);
+  if (barrier === undefined || barrier.handBackUntil <= state.now) return { kind: "no-hand-back" };
+  clearHandBack(state, barrier, touched);
+  return { kind: "hand-back-ended", name, fence, vouched: note };
 }

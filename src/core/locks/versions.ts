@@ -77,5 +77,8 @@ export const wholeStateCheckVersion = 11;
 /** First version in which a token's name may exceed 64 characters, or contain `%`. */
 export const longTokenNamesVersion = 11;
 
+/** First version in which an operator can identify a hold, or its hand-back, by fencing token. */
+export const revokeByFenceVersion = 12;
+
 /** First version in which ended sessions keep no metadata. */
 export const bareTombstonesVersion = 11;

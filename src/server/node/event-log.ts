@@ -137,6 +137,8 @@ export class EventLog {
       const { ref, label } = outcome.session;
       this.#log("warn", "holder-gone", { session: ref, label, why: outcome.vouched });
     }
+    if (outcome.kind === "hand-back-ended")
+      this.#log("warn", "holder-gone", { name: outcome.name, fence: outcome.fence, why: outcome.vouched });
     for (const { claim, state } of changes) {
       if (state !== "ended" || !involuntaryReasons.has(claim.end?.reason)) continue;
       const reason = claim.end?.reason;

@@ -24,6 +24,7 @@ const releaseKinds: ReadonlySet<Proposal["kind"]> = new Set([
   "kill-session",
   "kill-gone-session",
   "revoke",
+  "end-hand-back",
 ]);
 
 /** How many records of one kind a hold may add to a full log. This allows for retries and for several steps. */

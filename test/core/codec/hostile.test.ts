@@ -76,6 +76,7 @@ const commands: readonly Command[] = [
     report: { outcome: "terminated", cause: "signal", exitCode: 3, key: "k" },
   },
   { kind: "remove-job", wallMs, name: "deploy" },
+  { kind: "end-hand-back", wallMs, name: "deploy", fence: 7, note: "why" },
   { kind: "cancel", wallMs, claimId: "c_1", fence: 2 ** 40 },
   { kind: "set-semaphore", wallMs, name: "pool", capacity: 9 },
   { kind: "delete-semaphore", wallMs, name: "pool" },

@@ -210,6 +210,13 @@ export class Bench {
     return this.do({ kind: "revoke", claimId, inMs, note: "why", isGone });
   }
 
+  /** Vouches for the holder of a claim that is still remembered. */
+  endHandBack(claimId: string): Outcome {
+    const claim = this.state.claims.get(claimId);
+    const hold = { name: claim?.requested.at(-1)?.name ?? "none", fence: claim?.grant?.fence ?? 0 };
+    return this.do({ kind: "end-hand-back", ...hold, note: "why" });
+  }
+
   release(sessionId: string, claimId: string): Outcome {
     return this.do({ kind: "release", sessionId, claimId });
   }

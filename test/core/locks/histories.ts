@@ -8,6 +8,7 @@ import type { Settings } from "../../../src/core/locks/settings.ts";
 import {
   notesVersion,
   onceVersion,
+  revokeByFenceVersion,
   revokeVersion,
   severalVersion,
 } from "../../../src/core/locks/versions.ts";
@@ -46,6 +47,7 @@ export type Step =
   | { readonly kind: "release"; readonly session: number; readonly claim: number }
   /** Applied only at versions that support revocation. */
   | { readonly kind: "revoke"; readonly claim: number; readonly inMs: number; readonly isGone: boolean }
+  | { readonly kind: "vouch"; readonly claim: number }
   | {
       readonly kind: "note";
       readonly claim: number;
@@ -131,6 +133,7 @@ const step: fc.Arbitrary<Step> = fc.oneof(
       isGone: fc.boolean(),
     }),
   },
+  { weight: 1, arbitrary: fc.record({ kind: fc.constant("vouch" as const), claim }) },
 );
 
 /** Plays the steps and returns their outcomes, omitting details that may depend on the sweep budget. */
@@ -214,6 +217,11 @@ export function play(
       case "revoke":
         if (bench.state.version >= revokeVersion)
           outcomes.push(bench.revoke(`c${s.claim}`, s.inMs, s.isGone).kind);
+        break;
+      case "vouch":
+        // Whether the claim has a fencing token yet must not depend on the sweep budget.
+        finishSweep(bench);
+        if (bench.state.version >= revokeByFenceVersion) outcomes.push(bench.endHandBack(`c${s.claim}`).kind);
         break;
       case "note": {
         const by = bench.state.claims.get(`c${s.claim}`)?.session.id ?? idOf(0);

@@ -38,6 +38,7 @@ const kinds = [
   ...Array<"shrink">(4).fill("shrink"),
   ...Array<"cancel">(3).fill("cancel"),
   ...Array<"revoke">(3).fill("revoke"),
+  ...Array<"vouch">(2).fill("vouch"),
   ...Array<"note">(6).fill("note"),
   ...Array<"set">(3).fill("set"),
   "delete",
@@ -174,6 +175,17 @@ class Play {
         const isGone = s.n % 3 === 0;
         const real = () => bench.revoke(id, inMs, isGone);
         return pair.do(`revoke ${id} ${inMs} ${isGone}`, real, () => model.revoke(id, inMs, isGone));
+      }
+      case "vouch": {
+        const granted = model.claims.filter(({ fence }) => fence > 0);
+        const blocking = granted.filter(({ fence }) => model.barriers.some((b) => b.fence === fence));
+        if (granted.length === 0) return;
+        const { id, fence } = at(blocking.length > 0 && s.m % 4 > 0 ? blocking : granted, s.n);
+        return pair.do(
+          `vouch ${id}`,
+          () => bench.endHandBack(id),
+          () => model.endHandBack(fence),
+        );
       }
       case "set": {
         const name = at(names, s.name);

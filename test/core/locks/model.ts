@@ -778,6 +778,12 @@ export class Model {
     return "shrunk";
   }
 
+  endHandBack(fence: number): string {
+    if (!this.barriers.some((b) => b.fence === fence && b.handUntil > this.now)) return "no-hand-back";
+    this.#handBack(fence);
+    return "hand-back-ended";
+  }
+
   revoke(claim: string, inMs: number, isGone: boolean): string {
     const c = this.claims.find(({ id }) => id === claim);
     if (c === undefined) return "claim-unknown";

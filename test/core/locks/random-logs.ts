@@ -18,6 +18,7 @@ import {
   namesVersion,
   notesVersion,
   onceVersion,
+  revokeByFenceVersion,
   revokeVersion,
   severalVersion,
   sharesVersion,
@@ -97,6 +98,7 @@ export class RandomLog {
     if (what < 40) return this.#acquire();
     if (version >= notesVersion && chance(0.15)) return this.#writeNote();
     if (version >= jobsVersion && chance(0.25)) return this.#jobCommand();
+    if (version >= revokeByFenceVersion && chance(0.06)) return this.#commandByFence();
     if (what < 50) return { kind: "release", ...this.#pickClaim() };
     if (what < 54) return { kind: "shrink", ...this.#pickClaim(), permits: between(1, 2) };
     if (what < 59) {
@@ -152,6 +154,14 @@ export class RandomLog {
     };
     if (text !== "" && chance(0.4)) return { kind: "reserve-note", ...fields };
     return { kind: "write-note", ...fields, seen, replaces: pick([undefined, undefined, "x"]) };
+  }
+
+  #commandByFence(): Proposal {
+    const { pick, chance } = this.#random;
+    const { barriers, fence: latest } = this.bench.state;
+    const fence = pick([latest, ...barriers.keys()]);
+    if (chance(0.8)) return { kind: "end-hand-back", name: pick(names), fence, note: "" };
+    return { kind: "revoke", claimId: this.#pickClaim().claimId, inMs: 0, note: "", isGone: false, fence };
   }
 
   #jobCommand(): Proposal {

@@ -77,6 +77,35 @@ describe("during an upgrade", () => {
     },
   );
 
+  it.each([
+    ["acks", versions.acksVersion, "POST /v1/claims", () => ({ sessionId, lock: "b", acks: [1] })],
+    [
+      "fence",
+      versions.revokeByFenceVersion,
+      "POST /v1/claims/c:revoke",
+      () => ({ reason: "x", fence: server.node.staleView().state.claims.get("c")?.grant?.fence }),
+    ],
+  ] as const)("a proposal omits %s before version %i", async (field, first, line, body) => {
+    const hasField: boolean[] = [];
+    const propose: HoldfastNode["propose"] = (proposal, reply) => {
+      hasField.push(Reflect.get(proposal, field) !== undefined);
+      reply({ kind: "indeterminate" });
+    };
+
+    for (const version of [first - 1, first])
+      await send({ ...withState({ version }), propose }, line, body());
+
+    expect(hasField).toEqual([false, true]);
+  });
+
+  it("a hand-back cannot be ended yet", async () => {
+    const node = withState({ version: versions.revokeByFenceVersion - 1 });
+
+    const { body } = await send(node, "POST /v1/hand-backs/a:end", { fence: 1, reason: "x" });
+
+    expect(body).toMatchObject({ code: "config-conflict", reason: "version" });
+  });
+
   it("the leader enforces the note quota that older members cannot", async () => {
     const node = withState({ version: versions.notesVersion, noteBytes: 101 });
 

@@ -215,6 +215,8 @@ export function problemForOutcome(outcome: Outcome, view: View, budget?: Respons
     case "job":
     case "job-reported":
     case "job-removed":
+    case "hand-back-ended":
+    case "no-hand-back":
     case "revoked":
     case "semaphore":
     case "semaphore-deleted":

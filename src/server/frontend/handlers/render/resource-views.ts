@@ -1,10 +1,16 @@
 /** Renders locks and semaphores in their wire format. Read-only and synchronous, like `views.ts`. */
 
-import type { HolderView, LockView, PermitHolderView, SemaphoreView } from "../../../../api/types.ts";
+import type {
+  HandBackView,
+  HolderView,
+  LockView,
+  PermitHolderView,
+  SemaphoreView,
+} from "../../../../api/types.ts";
 import { barrierBlock, freePermits } from "../../../../core/locks/barriers.ts";
 import { visibleNote } from "../../../../core/locks/note-store.ts";
 import { firstBlockedWaiter } from "../../../../core/locks/oldest.ts";
-import type { Claim, Lock, Resource, Semaphore } from "../../../../core/locks/records.ts";
+import type { Barrier, Claim, Lock, Resource, Semaphore } from "../../../../core/locks/records.ts";
 import { claimedPartOf } from "../../../../core/locks/resources.ts";
 import type { View } from "../../../node/contract.ts";
 import { ResponseBudget } from "../load-shedding/response-budget.ts";
@@ -80,6 +86,7 @@ export function lockView(lock: Lock, view: View, budget: ResponseBudget): LockVi
     ...lockSummary(lock, view, budget),
     queue,
     ...(isDelayed ? delayedBy(lock, view) : undefined),
+    ...handBacksOf(lock, view),
     ...noteOf(view.state, lock.name),
   };
 }
@@ -112,7 +119,30 @@ export function semaphoreView(semaphore: Semaphore, view: View, budget: Response
       permits: claimed?.mode === "permits" ? claimed.permits : 0,
     };
   });
-  return { ...semaphoreSummary(semaphore, view, budget), queue };
+  return { ...semaphoreSummary(semaphore, view, budget), queue, ...handBacksOf(semaphore, view) };
+}
+
+function handBacksOf(resource: Resource, view: View): Pick<LockView, "handBacks"> {
+  if (availableInMs(resource, view.clusterTimeMs) === 0) return {};
+  const handBacks: HandBackView[] = [];
+  for (const barrier of resource.barriers) {
+    if (handBacks.length === holdersShown) break;
+    const { fence, handBackUntil, realm } = barrier;
+    const leftMs = handBackUntil - view.clusterTimeMs;
+    if (leftMs > 0) handBacks.push({ fence, leftMs, ...tokenView(realm), ...formerHolderOf(barrier, view) });
+  }
+  return { handBacks };
+}
+
+/** Most barriers from a snapshot do not name their claim, and searching for each would take too long. */
+function formerHolderOf(
+  { claimId, fence }: Barrier,
+  { state }: View,
+): Pick<HandBackView, "claimId" | "sessionRef" | "label"> {
+  const claim = claimId === undefined ? undefined : state.claims.get(claimId);
+  // A later claim may have reused the ID.
+  if (claim?.grant?.fence !== fence) return {};
+  return { claimId: claim.id, sessionRef: claim.session.ref, label: claim.session.label };
 }
 
 function holderView(claim: Claim, view: View, budget: ResponseBudget): HolderView {

@@ -19,7 +19,7 @@ import { reserveNote, writeNote } from "./notes.ts";
 import { getOldest } from "./oldest.ts";
 import { listLocks, listSemaphores } from "./resource-lists.ts";
 import { deleteSemaphore, getLock, getSemaphore, setSemaphore } from "./resources.ts";
-import { revokeClaim } from "./revoke.ts";
+import { endHandBack, revokeClaim } from "./revoke.ts";
 import { checkSequencers, signClaim } from "./sequencers.ts";
 import { getSessionClaims } from "./session-claims.ts";
 import { closeSession, getSession, keepAlive, killSession, listSessions, openSession } from "./sessions.ts";
@@ -68,6 +68,7 @@ export const handlers: { readonly [Id in NodeRoute]: Handler<Id> } = {
   "list-jobs": listJobs,
   "remove-job": removeJob,
   "revoke-claim": revokeClaim,
+  "end-hand-back": endHandBack,
   "sign-claim": signClaim,
   "check-sequencers": checkSequencers,
   batch,

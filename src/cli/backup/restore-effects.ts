@@ -1,0 +1,103 @@
+/** Lists the locks that a restore leaves blocked and the jobs that it affects, with the commands that fix them. */
+import { present } from "../../base/assert.ts";
+import { compareStrings } from "../../base/order.ts";
+import { printable } from "../../base/printable.ts";
+import { shellQuote } from "../../base/shell-quote.ts";
+import { overdueAtOf } from "../../core/locks/job-state.ts";
+import type { Barrier, LockState } from "../../core/locks/records.ts";
+import { prepareRestore } from "../../core/locks/snapshot/restored.ts";
+import { forceUnlockCommand } from "../force-unlock.ts";
+import { age } from "../messages.ts";
+
+export interface RestoreEffects {
+  /** Longest first. */
+  readonly blocked: Listing<BlockedHold>;
+  readonly jobs: Listing<AffectedJob>;
+}
+
+interface Listing<Item> {
+  readonly count: number;
+  /** At most `itemsMax`. */
+  readonly items: readonly Item[];
+}
+
+interface BlockedHold {
+  readonly names: readonly string[];
+  readonly fence: number;
+  readonly label: string | undefined;
+  /** Counted from the start of the new cluster. */
+  readonly blockedMs: number;
+  readonly command: string;
+}
+
+interface AffectedJob {
+  readonly name: string;
+  readonly reason: "was running" | "is overdue";
+  /** Records a success without running the job. */
+  readonly command: string;
+}
+
+const itemsMax = 1_000;
+const linesMax = 20;
+
+/** Restores `state` in place, exactly as the nodes will, so it must not be used afterward. */
+export function previewRestore(state: LockState, nowWallMs: number): RestoreEffects {
+  const jobs = [...state.jobs.values()]
+    .filter((job) => job.running !== undefined || overdueAtOf(job) < nowWallMs)
+    .sort((a, b) => compareStrings(a.name, b.name))
+    .map(
+      ({ name, running }): AffectedJob => ({
+        name,
+        reason: running === undefined ? "is overdue" : "was running",
+        command: `holdfast run ${shellQuote(name)} -- true`,
+      }),
+    );
+  prepareRestore(state);
+  const barriers = [...state.barriers.values()]
+    .filter(({ handBackUntil, delayUntil }) => handBackUntil > Math.max(delayUntil, state.now))
+    .sort((a, b) => b.handBackUntil - a.handBackUntil || a.fence - b.fence);
+  return {
+    blocked: {
+      count: barriers.length,
+      items: barriers.slice(0, itemsMax).map((one) => blockedHoldOf(one, state.now)),
+    },
+    jobs: { count: jobs.length, items: jobs.slice(0, itemsMax) },
+  };
+}
+
+function blockedHoldOf({ resources, fence, session, handBackUntil }: Barrier, nowMs: number): BlockedHold {
+  const names = resources.map(({ resource }) => resource.name);
+  const command = forceUnlockCommand(present(names[0], "a hold's first resource"), fence, "restored");
+  return { names, fence, label: session?.label, blockedMs: handBackUntil - nowMs, command };
+}
+
+export function formatRestoreEffects({ blocked, jobs }: RestoreEffects): readonly string[] {
+  return [
+    ...section(
+      "These locks stay blocked after the cluster starts. Once you are sure that a holder has stopped, run its command:",
+      blocked,
+      ({ names, blockedMs, label }) =>
+        `${names.join(" + ")}: ${age(blockedMs)}${label ? `, held by ${label}` : ""}`,
+    ),
+    ...section(
+      "These jobs will be failing or overdue. If one has succeeded since the backup, record that (add its --once or --newer option):",
+      jobs,
+      ({ name, reason }) => `${name} ${reason}`,
+    ),
+    ...(jobs.count === 0
+      ? []
+      : ["Remove a job that was retired since the backup with `holdfast jobs rm NAME`."]),
+  ];
+}
+
+/** Clients choose names and labels, so a command's line has nothing but the quoted command. */
+function section<Item extends { readonly command: string }>(
+  heading: string,
+  { count, items }: Listing<Item>,
+  describe: (item: Item) => string,
+): readonly string[] {
+  if (count === 0) return [];
+  const lines = items.slice(0, linesMax).flatMap((item) => [`  # ${describe(item)}`, `  ${item.command}`]);
+  const more = count > linesMax ? [`  # and ${count - linesMax} more`] : [];
+  return [heading, ...lines.map(printable), ...more];
+}
