@@ -38,16 +38,26 @@ afterEach(async () => {
   rmSync(folder, { recursive: true });
 });
 
-it("token set writes a new secret to the file with mode 0600, and leaves the file unchanged if none was issued", async () => {
+it("token set writes a new secret to the file with mode 0600, and fails if none was issued", async () => {
   const file = join(folder, "ci.token");
   writeFileSync(file, "old\n", { mode: 0o644 });
   const set = () => run(["token", "set", "ci", "read:*", "--to", file, "--endpoint", node.origin]);
 
-  expect(await set()).toMatchObject({ code: 0 });
+  expect(await set()).toMatchObject({ code: 73, stderr: expect.stringContaining("--new-secret") });
   expect(readFileSync(file, "utf8")).toBe("old\n");
   token = "hft_new";
   expect(await set()).toMatchObject({ code: 0, stdout: "" });
   expect([readFileSync(file, "utf8"), statSync(file).mode & 0o777]).toEqual(["hft_new\n", 0o600]);
+});
+
+it("token set can be repeated while the file has the token's secret", async () => {
+  const file = join(folder, "ci.token");
+  writeFileSync(file, `${secret}\n`);
+  bearer = "ci";
+
+  expect(await run(["token", "set", "ci", "read:*", "--to", file, "--endpoint", node.origin])).toMatchObject({
+    code: 0,
+  });
 });
 
 const renew = (file: string) =>

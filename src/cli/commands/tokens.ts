@@ -37,7 +37,7 @@ export async function setToken({
   const oldSecretMs = now ? 0 : newSecret ? oldSecretMsDefault : undefined;
   const body = { grants, newSecret, oldSecretMs, expiresAt, sessionsMax, claimsMax };
   const client = connect(options);
-  if (options.to !== undefined) await checkFile(options.to, name, client);
+  const isInFile = options.to !== undefined && (await checkFile(options.to, name, client));
   const put = (more?: object): Promise<ApiResponse> =>
     client.request({ method: "PUT", path: pathOf(name), body: { ...body, ...more } });
   const isNew = hasSecret && (await isUnused(name, client));
@@ -58,6 +58,10 @@ export async function setToken({
     const detail = `token ${name} now exists, but its secret was not received: a response was lost, or another command created it\nRun this again with --new-secret.`;
     throw new CliError({ exitCode: exitCodes.unavailable, code: "secret-lost", detail });
   }
+  if (options.to !== undefined && token === undefined && !isInFile)
+    throw fileError(
+      `token ${name} was updated, but ${options.to} was not written: an existing token's secret cannot be read\nTo issue a new one, run this again with --new-secret.`,
+    );
   if (options.to !== undefined && token !== undefined) writeSecret(options.to, token);
   output.data(response, options.to === undefined ? (token ?? "") : "");
   if (output.format !== "text") return;
@@ -110,16 +114,16 @@ const oldSecretMsDefault = 10 * 60_000;
 /**
  * Validates the output file before changing anything in the cluster. Throws if the file is not writable or
  * contains another token's secret. That includes a secret unknown to this cluster, which may be the only copy
- * of another cluster's token.
+ * of another cluster's token. Returns true if the file already has a valid secret of this token.
  */
-async function checkFile(file: string, name: string, client: HttpClient): Promise<void> {
+async function checkFile(file: string, name: string, client: HttpClient): Promise<boolean> {
   const before = contentToReplace(file);
-  if (!isToken(before)) return;
+  if (!isToken(before)) return false;
   const { endpoints, timeoutMs } = client;
   const bearer = createHttpClient({ endpoints, timeoutMs, host: hostTrusting({ token: before }) });
   const response = await bearer.request({ method: "GET", path: "/v1/whoami" });
   const other = response.status === 401 ? undefined : mustSucceed<WhoamiView>(response).body.name;
-  if (other === name) return;
+  if (other === name) return true;
   const [whose, orRemove] =
     other === undefined
       ? ["a token that this cluster does not recognize", ", or delete this file if its token was deleted"]
