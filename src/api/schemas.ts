@@ -626,6 +626,11 @@ const historyFilters = {
   at: timestamp("Matches claims that were waiting or held at this time."),
   token: { type: "string", minLength: 1, maxLength: 256, description: "Name of the claim's access token." },
   fence: { type: "string", pattern: "^[0-9]{1,16}$", description: "Fencing token of the hold." },
+  group: {
+    type: "string",
+    enum: ["true", "false"],
+    description: "Treats `name` as a group from the statistics, such as `orders/*`.",
+  },
   failed: {
     type: "string",
     enum: ["true", "false"],

@@ -1,8 +1,10 @@
 /** `holdfast history`: who held a lock, who waited, and how each claim ended. */
+
 import { toNfc } from "../../api/names.ts";
 import type { HistoryClaimView } from "../../api/types.ts";
 import type { Online } from "../declare.ts";
 import { Caveats } from "../history/caveats.ts";
+import { resolveGroup } from "../history/groups.ts";
 import { fetchLiveClaims, type LiveClaim } from "../history/older-nodes.ts";
 import {
   fetchLivePage,
@@ -40,19 +42,21 @@ const defaultLimit = 50;
 export async function history(invocation: Online<HistoryOptions>): Promise<void> {
   const { operands, options, output } = invocation;
   const { token, fence, limit, stats = false, ranked = false } = options;
-  const filter = nameFilterOf(operands[0], options.prefix === true);
+  const given = nameFilterOf(operands[0], options.prefix === true);
   const bounds = boundsOf(options, Date.now());
+  const client = connect(options);
+  await preferLeader(client);
+  const { filter, query } = await resolveGroup(client, given);
   const parameters = {
-    ...filter,
+    ...query,
     ...bounds,
     token,
     fence: fence?.toString(),
     failed: options.failed ? "true" : undefined,
   };
-  const run = { ...invocation, client: connect(options), filter, parameters, caveats: new Caveats(bounds) };
+  const run = { ...invocation, client, filter, parameters, caveats: new Caveats(bounds) };
   const isText = output.format === "text";
   if (isText && (bounds.since ?? bounds.until) !== undefined) output.note("period", formatBounds(bounds));
-  await preferLeader(run.client);
   if (stats || ranked) print(run, await (ranked || isText ? rankedStats : statsByName)(run, limit), statsRow);
   else await printClaims(run);
   run.caveats.report(output);

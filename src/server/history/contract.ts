@@ -95,6 +95,8 @@ export interface NameFilter {
   readonly prefix: string;
   /** True if `prefix` is the only requested name. */
   readonly isExact?: boolean;
+  /** Set if the filter accepts exactly the names of this group. */
+  readonly wholeGroup?: NameSet | undefined;
   /** Returns true if the name is requested and the caller may read it. */
   readonly isWanted: (name: string) => boolean;
   /** Returns true if `isWanted` may accept a name that starts with the given string. */

@@ -41,11 +41,13 @@ export function mayWantSome(filter: NameFilter, set: NameSet = anyName): boolean
   if (set[0] === "=") return filter.isWanted(stemOf(set));
   if (!filter.mayWant(stemOf(set))) return false;
   if (set[0] !== "~") return true;
+  if (filter.wholeGroup !== undefined) return set === filter.wholeGroup;
   if (isExact === true) return groupOf(prefix) === set;
   return set.startsWith(prefix.slice(0, prefix.lastIndexOf("/") + 1).replace(id, "*"), 1);
 }
 
 /** Returns true only if the filter accepts every name of the set. */
 export function wantsEvery(filter: NameFilter, set: NameSet): boolean {
+  if (set === filter.wholeGroup) return true;
   return set[0] === "=" ? filter.isWanted(stemOf(set)) : filter.wantsAll(stemOf(set));
 }

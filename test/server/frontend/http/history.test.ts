@@ -1,8 +1,10 @@
 /** Tests `GET /v1/history`, the exit code of a release, and the token in the views of live claims. */
+
 import { afterAll, beforeAll, describe, expect, it, vi } from "vitest";
 import type { HistoryView } from "../../../../src/api/types.ts";
 import type { HistoryReader } from "../../../../src/server/history/contract.ts";
 import type { Proposal } from "../../../../src/server/node/contract.ts";
+import { run } from "../../../cli/process.ts";
 import { MemoryFolder } from "../../../support/memory-journal.ts";
 import { until } from "../../../support/wait.ts";
 import { Feeder, locks } from "../../history/feeder.ts";
@@ -100,6 +102,9 @@ describe("GET /v1/history", () => {
   it.each([
     "name=a/x&prefix=a/",
     "since=yesterday",
+    "since=2026-02-30T00:00Z",
+    "until=2027-04-31T00:00Z",
+    "name=a/x&group=true",
     "since=2027-13-01T00:00Z",
     "since=2027-01-02T00:00Z&until=2027-01-01T00:00Z",
     "at=2027-01-02T00:00Z&until=2027-01-03T00:00Z",
@@ -280,5 +285,21 @@ describe("a client that labels itself as another team", () => {
     expect((await send(teamA, "GET", "/v1/changes?name=a/x&last=5")).body).toMatchObject({
       changes: [client, client],
     });
+  });
+});
+
+describe("holdfast history", () => {
+  async function itemsOf(...args: readonly string[]): Promise<unknown> {
+    const environment = { HOLDFAST_ENDPOINTS: server.url, HOLDFAST_TOKEN: firstToken };
+    return JSON.parse(
+      (await run(["history", ...args, "-o", "json"], { environment, inProcess: true })).stdout,
+    ).items;
+  }
+
+  it("accepts the names that the statistics print for a group and a directory", async () => {
+    expect(await itemsOf("secret/*", "--ranked")).toMatchObject([{ name: "secret/*", holds: 1_000 }]);
+    expect(await itemsOf("secret/*", "--limit", "3")).toHaveLength(3);
+    expect(await itemsOf("a/*")).toEqual([]);
+    expect(await itemsOf("a/**")).toHaveLength(2);
   });
 });

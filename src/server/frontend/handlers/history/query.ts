@@ -1,8 +1,10 @@
 /** Turns the parameters of a history request into a query that matches only what the caller may read. */
+
 import { allNames, type Caller, createRoleFilter, isAllowed } from "../../../../api/access.ts";
 import type { HistoryRequest } from "../../../../api/schemas.ts";
 import { trimName } from "../../../../base/trim-name.ts";
-import type { HistoryQuery, NameFilter, Position, Present } from "../../../history/contract.ts";
+import type { HistoryQuery, NameFilter, NameSet, Position, Present } from "../../../history/contract.ts";
+import { groupOf, stemOf } from "../../../history/name-sets.ts";
 import type { HoldfastNode } from "../../../node/contract.ts";
 import { invalid } from "../render/problems.ts";
 
@@ -15,6 +17,8 @@ export function parseQuery(parameters: HistoryRequest, caller: Caller, present: 
   const { name, at, since = at, until = at, token, fence, latest, cursor } = parameters;
   if (name !== undefined && parameters.prefix !== undefined)
     throw invalid("name", "cannot be combined with `prefix`");
+  if (parameters.group === "true" && name?.includes("*") !== true)
+    throw invalid("group", "requires a `name` such as orders/*");
   if (at !== undefined && (parameters.since ?? parameters.until) !== undefined)
     throw invalid("at", "cannot be combined with `since` or `until`");
   const limit = Number(parameters.limit ?? defaultLimit);
@@ -36,9 +40,10 @@ export function parseQuery(parameters: HistoryRequest, caller: Caller, present: 
   };
 }
 
-function nameFilterOf({ name, prefix: given = "" }: HistoryRequest, caller: Caller): NameFilter {
+function nameFilterOf({ name, group, prefix: given = "" }: HistoryRequest, caller: Caller): NameFilter {
   const prefix = name === undefined ? given : trimName(name);
   const mayRead = createRoleFilter(caller, "read");
+  if (group === "true") return groupFilterOf(`~${prefix}`, caller);
   if (name !== undefined)
     return {
       prefix,
@@ -58,6 +63,16 @@ function nameFilterOf({ name, prefix: given = "" }: HistoryRequest, caller: Call
   };
 }
 
+function groupFilterOf(group: NameSet, caller: Caller): NameFilter {
+  const wider = nameFilterOf({ prefix: stemOf(group) }, caller);
+  return {
+    ...wider,
+    wholeGroup: wider.wantsAll(wider.prefix) ? group : undefined,
+    isWanted: (name) => wider.isWanted(name) && groupOf(name) === group,
+    wantsAll: () => false,
+  };
+}
+
 /** Returns true if some name starts with both strings. */
 function overlaps(a: string, b: string): boolean {
   return a.startsWith(b) || b.startsWith(a);
@@ -65,8 +80,14 @@ function overlaps(a: string, b: string): boolean {
 
 function parseTime(parameter: string, text: string): number {
   const wallMs = Date.parse(text);
-  if (Number.isNaN(wallMs)) throw invalid(parameter, "must be a timestamp such as 2027-01-31T02:00:00Z");
+  if (Number.isNaN(wallMs) || !isCalendarDay(text.slice(0, 10)))
+    throw invalid(parameter, "must be a timestamp such as 2027-01-31T02:00:00Z");
   return wallMs;
+}
+
+/** `Date.parse` takes February 30 for a day in March. */
+function isCalendarDay(day: string): boolean {
+  return new Date(day).getUTCDate() === Number(day.slice(-2));
 }
 
 /** The schema has checked the format. */
