@@ -14,7 +14,7 @@ import type {
 } from "../../api/types.ts";
 import { printable } from "../../base/printable.ts";
 import { olderLeader, sendWithFallback } from "../../clients/typescript/protocol/index.ts";
-import { problemOf, viewOf } from "../../clients/typescript/values/index.ts";
+import { problemOf } from "../../clients/typescript/values/index.ts";
 import { mustSucceed } from "../api-failure.ts";
 import type { Online } from "../declare.ts";
 import { CliError, exitCodes, usageError } from "../exit-codes.ts";
@@ -59,10 +59,8 @@ export async function revoke(invocation: Online<RevokeOptions>): Promise<void> {
   const handBacks = holderIsGone ? (resource.handBacks ?? []).filter(isChosen) : [];
   if (holders.length + handBacks.length > 1) throw ambiguityFailure(name, holders, handBacks);
   if (holders[0] !== undefined) return revokeHold(revocation, holders[0]);
-  // The view lists only the first hand-backs, and not always with their claims.
-  const chosen = holderIsGone
-    ? (handBacks[0]?.fence ?? fence ?? (await fenceOfClaim(revocation, claimId)))
-    : undefined;
+  // The view lists only the first hand-backs.
+  const chosen = holderIsGone ? (handBacks[0]?.fence ?? fence) : undefined;
   if (chosen === undefined) throw notHeldFailure(revocation);
   return endHandBack(revocation, chosen);
 }
@@ -99,17 +97,6 @@ async function revokeHold({ client, name, options, output }: Revocation, holder:
 
 function adviceFor(name: string, fence: number, reason: string): string {
   return `If you know that the holder is dead, run:\n  ${printable(forceUnlockCommand(name, fence, reason))}`;
-}
-
-/** Returns the claim's fencing token, if it is that of a listed hand-back. */
-async function fenceOfClaim(
-  { client, resource }: Revocation,
-  claimId: string | undefined,
-): Promise<number | undefined> {
-  if (claimId === undefined || resource.handBacks === undefined) return undefined;
-  const path = `/v1/claims/${encodeURIComponent(claimId)}?pollMs=0`;
-  const claim = viewOf<{ readonly fence?: number }>(await client.request({ method: "GET", path }));
-  return resource.handBacks.find(({ fence }) => fence === claim?.fence)?.fence;
 }
 
 async function endHandBack(

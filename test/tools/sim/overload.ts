@@ -4,8 +4,10 @@
  * - `load-spares-renewals`: no keepalive is rejected, and the holder's lease never runs out.
  * - `load-spares-releases`: no release or revoke is rejected, unless the proposal queue's reserve is full too.
  */
+
 import { queuedStatus } from "../../../src/api/frames.ts";
 import { createPrng, type Prng } from "../../../src/base/prng.ts";
+import { revokeByFenceVersion } from "../../../src/core/locks/versions.ts";
 import type { FaultWorld } from "./faults.ts";
 import type { SimHttpResponse, SimMember } from "./member.ts";
 import type { Plan } from "./plan.ts";
@@ -129,10 +131,18 @@ export class Overload {
       else if (body["reason"] !== "queue")
         throw new Violation("load-spares-releases", `freeing ${claimId} got ${status} ${body["code"]}`);
     };
+    // The holder does no work under its spare locks, so the operator may vouch for it.
+    const vouch = (response: Response): void => {
+      check(response);
+      const { fence } = response.body;
+      if (response.status !== 200 || this.#isOver) return;
+      if ((this.#world.leader()?.driver?.staleView().state.version ?? 0) < revokeByFenceVersion) return;
+      this.#any().send([`POST /v1/hand-backs/${claimId}:end`, { fence, reason: "idle" }, check]);
+    };
     this.#any().send(
       this.#random.pick<Request>([
         [`DELETE /v1/claims/${claimId}`, { sessionId: holder }, check],
-        [`POST /v1/claims/${claimId}:revoke`, { reason: "stuck" }, check],
+        [`POST /v1/claims/${claimId}:revoke`, { reason: "stuck" }, vouch],
       ]),
     );
   }

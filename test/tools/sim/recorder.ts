@@ -150,6 +150,7 @@ interface Held {
  * is in place (I8). They must be granted as soon as the barrier is lifted (I6).
  */
 interface ExpectedBarrier extends Holding {
+  readonly fence: number | undefined;
   readonly slots: readonly number[];
   /** The cluster time at which the lock-delay ends. */
   readonly until: number;
@@ -429,6 +430,7 @@ export class Recorder {
     this.#recordConfiguration(entry);
     if (outcome.kind === "session-closed" || outcome.kind === "session-ended")
       this.#noteClosed(outcome, entry.index);
+    if (outcome.kind === "hand-back-ended") this.#noteVouched(outcome.fence);
     if (isWhole) this.#checkWhole(state);
     this.#checkFrontier(state, entry.index);
     this.#o.onFirstApply(state, entry, outcome);
@@ -579,6 +581,7 @@ export class Recorder {
         const left = claim.requested.length === 1 ? permits : permitsAsked(claimed);
         const numbers = slots.get(claimed.name) ?? [];
         const closed = {
+          fence: now.grant?.fence,
           mode,
           permits: left,
           slots: numbers,
@@ -698,6 +701,15 @@ export class Recorder {
       throw new Violation(
         "I13-slots",
         `${claim.id} got slots ${slots} of ${name}, but slots ${taken} are taken`,
+      );
+  }
+
+  /** An operator has ended one hold's hand-back. Its lock-delay, and all other barriers, must remain. */
+  #noteVouched(fence: number): void {
+    for (const [name, barriers] of this.#barriers)
+      this.#barriers.set(
+        name,
+        barriers.map((one) => (one.fence === fence ? { ...one, handBack: undefined } : one)),
       );
   }
 

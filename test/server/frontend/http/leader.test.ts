@@ -48,6 +48,7 @@ const leaderOnlyRequests = [
   ["GET", "/v1/notes?prefix=a", undefined],
   ["POST", "/v1/notes:remove", { prefix: "a" }],
   ["POST", "/v1/claims/c:revoke", { reason: "stuck" }],
+  ["POST", "/v1/hand-backs/a:end", { fence: 1, reason: "stuck" }],
   ["POST", "/v1/claims/c:sign", { sessionId }],
   ["POST", "/v1/sequencers:check", { sequencers: ["x"] }],
   ["POST", "/v1/batch", { operations: [{ op: "get", claimId: "c" }] }],
