@@ -1,5 +1,5 @@
-/** Every `holdfast` command line in the manual, including those in prose, must fit the CLI's declarations. */
-import { readFileSync } from "node:fs";
+/** Every `holdfast` command line in the manual and in messages must fit the CLI's declarations. */
+import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Command } from "commander";
 import { expect, it } from "vitest";
@@ -54,6 +54,23 @@ it.each(manualPages.filter((page) => page.includes("guides/")))("the options tha
   );
 
   expect(flags.filter((flag) => !flagsBelow(program).includes(flag))).toEqual([]);
+});
+
+it("the commands in the messages and comments of the source are valid", () => {
+  const files = readdirSync(join(root, "src"), { recursive: true, encoding: "utf8" }).filter((file) =>
+    /\.(ts|py|go|java)$/.test(file),
+  );
+  const commands = files.flatMap((file) => {
+    const text = readFileSync(join(root, "src", file), "utf8").replace(/\$\{[^}]*\}/g, "$$X");
+    return text.match(/(?<=`|(?:"|\\n|`) {2})holdfast [a-z].*?(?=[`"\\\n]|\. )/g) ?? [];
+  });
+  // An interpolation can stand for any number of words.
+  const mistakes = commands
+    .flatMap((line) => mistakesIn(`\`${line}\``))
+    .filter((text) => !/^\w+ \w+ \S*\$X/.test(text));
+
+  expect(commands.length).toBeGreaterThan(100);
+  expect(mistakes).toEqual([]);
 });
 
 it.each([

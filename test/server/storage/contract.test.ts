@@ -2,8 +2,9 @@ import { cpSync, existsSync, readdirSync, readFileSync, writeFileSync } from "no
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { present } from "../../../src/base/assert.ts";
+import { encodeCommand } from "../../../src/core/codec/command.ts";
 import { encodeEntry } from "../../../src/core/codec/entry.ts";
-import { emptyBoundary } from "../../../src/core/raft/chain.ts";
+import { chainOf, emptyBoundary } from "../../../src/core/raft/chain.ts";
 import type { LogBoundary, SnapshotStep } from "../../../src/core/raft/types.ts";
 import type { RaftStorage } from "../../../src/server/storage/contract.ts";
 import {
@@ -324,4 +325,22 @@ describe("the log start record", () => {
 
     for (const isStreamed of [false, true]) expect(() => read(isStreamed)).toThrow(message);
   });
+});
+
+test("a streamed log keeps the entries that raise the version, so that startup can reject a newer release's log", () => {
+  const commands = [{ kind: "advance-time" }, { kind: "raise-version", version: 1_000 }] as const;
+  const reader = createStoreReader({ isStreamed: true });
+  let { chain } = emptyBoundary;
+  for (const [i, command] of commands.entries()) {
+    const data = encodeCommand({ ...command, wallMs: 0 });
+    const entry = { kind: "command", index: i + 1, term: 1, time: 0, data } as const;
+    chain = chainOf(chain, entry);
+    reader.add(entryKey(entry.index), encodeEntry({ ...entry, chain }));
+  }
+  reader.add(
+    headKey,
+    encodeHead({ hardState: hardState(1), lastIndex: 2, lastTerm: 1, lastChain: chain, step: 1 }),
+  );
+
+  expect(reader.end().entries.map(({ index }) => index)).toEqual([2]);
 });
