@@ -75,7 +75,7 @@ export interface Route {
    * `operate` routes without a name in the path.
    */
   readonly isOfAll?: true;
-  /** The capacity that the request uses. A `lookup` is `ordinary`, unless it precedes a revoke or a kill. */
+  /** The capacity that the request uses. A `lookup` is `ordinary`, unless it precedes a revoke, a kill or a record. */
   readonly admission: RequestClass | "lookup";
   /** Set if the route long-polls: the default of `pollMs`, which is in the query of a GET and otherwise in the body. */
   readonly pollMsDefault?: number;
@@ -90,9 +90,10 @@ export type GeneratedId = "sessionId" | "claimId";
  * - `probe`: a health check. A supervisor must not kill a node that is merely overloaded.
  * - `renewal`: keeps something.
  * - `release`: frees something.
+ * - `record`: may record finished work. Any holder can write notes, so they must not share the releases' capacity.
  * - `batch`: a batch whose body has not been read, so that the classes of its operations are unknown.
  */
-export type RequestClass = "probe" | "renewal" | "release" | "batch" | "ordinary";
+export type RequestClass = "probe" | "renewal" | "release" | "record" | "batch" | "ordinary";
 
 export type RouteId = keyof typeof routes;
 
@@ -324,7 +325,7 @@ export const routes = {
   "write-note": {
     method: "POST",
     needs: "acquire",
-    admission: "ordinary",
+    admission: "record",
     path: "/v1/claims/{id}",
     verb: "note",
     query: noQuery,
@@ -373,7 +374,7 @@ export const routes = {
   "report-job": {
     method: "POST",
     needs: "acquire",
-    admission: "ordinary",
+    admission: "record",
     path: "/v1/claims/{id}",
     verb: "report",
     query: noQuery,

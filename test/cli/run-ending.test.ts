@@ -1,5 +1,7 @@
 /** Tests the timing of a run's last steps, with fake timers, processes and sessions. */
+
 import { afterEach, beforeEach, expect, it, vi } from "vitest";
+import { CliError } from "../../src/cli/exit-codes.ts";
 import { finish } from "../../src/cli/run/finish.ts";
 import { type Supervised, supervise } from "../../src/cli/run/supervise.ts";
 import { holdPolicyOf } from "../../src/clients/typescript/acquire/hold-policy.ts";
@@ -10,7 +12,7 @@ afterEach(() => void vi.useRealTimers());
 const nothing = (): undefined => undefined;
 const report = { info: nothing, warn: nothing };
 const { signal } = new AbortController();
-const hold = { name: "job", claimId: "claim", signal };
+const hold = { name: "job", claimId: "claim", resources: [], signal };
 const signals = {
   forwardTo: nothing,
   forgetHangUpAfter: nothing,
@@ -58,4 +60,27 @@ it("retries the report of a named holder's monitored step for --timeout", async 
   await finish(...(args as unknown as Parameters<typeof finish>));
 
   expect(client.request.mock.calls).toMatchObject([[{ method: "POST", timeoutMs: client.timeoutMs }]]);
+});
+
+it.each([
+  ["note", { once: { note: "monday" } }],
+  ["report", { overdueAfterMs: 1_000 }],
+])("retries a finished job's %s for many TTLs while the hold is valid", async (verb, job) => {
+  const acceptedFromMs = now() + 60_000;
+  const accepted: string[] = [];
+  const request = async ({ path }: { readonly path: string }) => {
+    if (now() < acceptedFromMs)
+      throw new CliError({ exitCode: 69, code: "unavailable", detail: "overloaded" });
+    accepted.push(path);
+    return { status: 200, body: {} };
+  };
+  const parts = { client: { request }, plan: { name: "job", ...job }, options: {}, signals, report };
+  const policy = holdPolicyOf({ ...hold, session: "named", scope: "named-holder", isReused: false });
+  const renewed = { ...session, lease: () => ({ ttlUntilMs: now() + 6_000 }) };
+  const args = [parts, { hold: { ...hold, policy } }, { child, session: renewed }];
+
+  const ended = finish(...(args as unknown as Parameters<typeof finish>));
+  await vi.advanceTimersByTimeAsync(61_000);
+
+  expect([(await ended).exitCode, accepted[0]]).toEqual([0, `/v1/claims/claim:${verb}`]);
 });

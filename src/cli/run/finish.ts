@@ -7,6 +7,7 @@ import { printable } from "../../base/printable.ts";
 import { shellQuote } from "../../base/shell-quote.ts";
 import { type JobReport, recordOnce, releaseWithReport } from "../../clients/typescript/protocol/index.ts";
 import type { ClientSession } from "../../clients/typescript/session/index.ts";
+import { sleep } from "../../clients/typescript/transport/index.ts";
 import { type HeldClaim, releaseMsMax } from "../claims.ts";
 import { exitCodes } from "../exit-codes.ts";
 import { age, formatNoteLine } from "../messages.ts";
@@ -17,7 +18,7 @@ import { noteHoldOf } from "./once.ts";
 import { type AttemptFacts, outcomeOf } from "./outcome.ts";
 import { childExitCode } from "./plan.ts";
 import type { ReleaseWatch } from "./release-watch.ts";
-import { retryUntilDecided } from "./retry.ts";
+import { retryEveryMs, retryUntilDecided } from "./retry.ts";
 import type { EndCause, SupervisionEnd } from "./supervise.ts";
 
 export interface RunEnd {
@@ -90,7 +91,7 @@ async function acknowledgeLoss(
 ): Promise<AttemptFacts> {
   const { session, hold } = ending;
   // The cluster may still have the hold, and would then see no reason for its end.
-  const report = (): Promise<void> =>
+  const report = (): Promise<boolean> =>
     sendReport(ending, session, hold, reportOf(ending, facts), acknowledgeMsMax);
   if (over.kind !== "lapsed" || !isOwnLease) {
     if (!isOwnLease) await report();
@@ -118,7 +119,7 @@ async function recordIfDone(ending: Ending, facts: AttemptFacts): Promise<Attemp
     report.warn("unnoted", text, { lock: name, signal: facts.stopSignal });
   }
   if (outcome !== "succeeded") return facts;
-  const written = await retryUntilDecided(ending, (limits) =>
+  const written = await retryUntilDecided({ ...ending, isHeld: () => isHeld(ending) }, (limits) =>
     recordOnce((apiRequest) => client.request({ ...apiRequest, ...limits }), noteHoldOf(session, hold), once),
   );
   if (written.kind === "done") return facts;
@@ -138,11 +139,23 @@ async function endHold(ending: Ending, facts: AttemptFacts, wasHeld: boolean): P
   }
   if (releasedBy === "caller") return release(ending, facts, wasHeld);
   if (!wasHeld) return reportUnprotected(ending, facts, `${enclosingHolder(ending)} lost ${hold.name}`);
-  // An attempt that stays unreported counts as terminated when the hold ends, so wait out an outage.
-  const timeoutMs = ending.plan.overdueAfterMs === undefined ? releaseMsMax : ending.client.timeoutMs;
-  await sendReport(ending, session, hold, reportOf(ending, facts), timeoutMs);
+  await reportStep(ending, reportOf(ending, facts));
   if (releasedBy === "named-holder") reportKept(ending, session);
   return facts;
+}
+
+/** An attempt that stays unreported counts as terminated when the hold ends, so retry while the hold is valid. */
+async function reportStep(ending: Ending, report: JobReport): Promise<void> {
+  const { plan, client, session, hold, signals } = ending;
+  const isMonitored = plan.overdueAfterMs !== undefined;
+  while (!(await sendReport(ending, session, hold, report, isMonitored ? client.timeoutMs : releaseMsMax))) {
+    if (!isMonitored || !isHeld(ending) || signals.lastStopSignal() !== undefined) return;
+    await sleep(retryEveryMs);
+  }
+}
+
+function isHeld({ session, hold }: Ending): boolean {
+  return session.statusOf(hold.claimId).kind === "held";
 }
 
 async function release(ending: Ending, facts: AttemptFacts, wasHeld: boolean): Promise<AttemptFacts> {

@@ -51,23 +51,26 @@ export async function startAttempt(
     report.warn("unmonitored", `warning: ${plan.name} runs without monitoring: ${why}`, { lock: plan.name });
 }
 
-/** Sends the report once, as the hold's policy requires. Never rejects. */
+/** Sends the report once, as the hold's policy requires. Never rejects, but returns false if a retry could help. */
 export async function sendReport(
   { plan, client }: MonitoringParts,
   session: ClientSession,
   { claimId, name, policy }: Hold,
   jobReport: JobReport,
   timeoutMs: number,
-): Promise<void> {
+): Promise<boolean> {
   const isMonitored = plan.overdueAfterMs !== undefined;
-  if (policy.report === "none" || (policy.report === "step-if-monitored" && !isMonitored)) return;
+  if (policy.report === "none" || (policy.report === "step-if-monitored" && !isMonitored)) return true;
   // The report would end the attempt of a monitored step, which is still running or has been killed.
   const isOtherStep = policy.report === "step" && !isMonitored;
   if (isOtherStep && !isUnsuccessful(jobReport.outcome) && (await mayHaveAttempt(client, name, timeoutMs)))
-    return;
+    return true;
   const send = policy.report === "release" ? releaseWithReport : reportStep;
   const report = { ...jobReport, jobKey: plan.once?.note };
-  await send(client.request, { sessionId: session.id, claimId }, report, { timeoutMs }).catch(() => {});
+  return send(client.request, { sessionId: session.id, claimId }, report, { timeoutMs }).then(
+    ({ status }) => status < 500,
+    () => false,
+  );
 }
 
 async function mayHaveAttempt(client: HttpClient, name: string, timeoutMs: number): Promise<boolean> {

@@ -30,9 +30,11 @@ interface Retrying {
   readonly session: ClientSession;
   readonly stopped: AbortSignal;
   readonly cleanup: Cleanup;
+  /** Extends the retries while it returns true. A release has none, because letting the lease expire also works. */
+  readonly isHeld?: () => boolean;
 }
 
-const retryEveryMs = 250;
+export const retryEveryMs = 250;
 /**
  * The minimum time to keep retrying, even if the session has probably expired. A late response still shows
  * whether the lock was held until the command exited.
@@ -59,7 +61,7 @@ function soonAfter(stopped: AbortSignal): AbortSignal {
  * aborted. See Guarantees §3.
  */
 export async function retryUntilDecided(
-  { session, stopped, cleanup }: Retrying,
+  { session, stopped, cleanup, isHeld }: Retrying,
   send: (limits: RetryLimits) => Promise<ApiResponse>,
 ): Promise<RetryOutcome> {
   const signal = soonAfter(stopped);
@@ -72,6 +74,9 @@ export async function retryUntilDecided(
     // measured from the last renewal.
     return { kind: "undecided", detail, leftMs: Math.max(0, session.lease().ttlUntilMs - clock.now()) };
   };
+  const extendWhileHeld = (): void => {
+    if (isHeld?.()) untilMs = Math.max(untilMs, session.lease().ttlUntilMs);
+  };
   for (;;) {
     const leftMs = untilMs - clock.now();
     if (leftMs <= 0 || signal.aborted) return undecided();
@@ -83,9 +88,11 @@ export async function retryUntilDecided(
       detail = detailOf(response);
       // Do not retry a note that exceeds the cluster's size limit.
       if (response.status === 422) return undecided();
+      if (response.status >= 500) extendWhileHeld();
     } catch (error) {
       if (error instanceof CliError) detail = error.failure.detail;
       else if (!signal.aborted) throw error;
+      extendWhileHeld();
       if (session.hasLapsed) {
         const spentMs = clock.now() - Math.max(startedMs, session.lease().validUntilMs);
         untilMs = Math.max(untilMs, clock.now() + cleanup.extend(spentMs));

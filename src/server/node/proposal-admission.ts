@@ -27,6 +27,9 @@ const releaseKinds: ReadonlySet<Proposal["kind"]> = new Set([
   "end-hand-back",
 ]);
 
+/** The records' share of the queue's reserve. The rest fits all releases that a node admits. */
+const recordsShare = 0.15;
+
 /** How many records of one kind a hold may add to a full log. This allows for retries and for several steps. */
 export const recordsPerHoldMax = 16;
 
@@ -42,7 +45,7 @@ export class ProposalAdmission {
     if (isRelease(proposal)) return queued < 2 * queuedMax ? undefined : "queue";
     const key = recordKeyOf(state, proposal);
     if (key === undefined) return isLogFull ? "log-full" : "queue";
-    if (queued >= 1.5 * queuedMax) return "queue";
+    if (queued >= (1 + recordsShare) * queuedMax) return "queue";
     if (!isLogFull) return undefined;
     const count = this.#records.get(key) ?? 0;
     if (count >= recordsPerHoldMax) return "log-full";

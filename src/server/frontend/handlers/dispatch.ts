@@ -29,7 +29,7 @@ export const dispatch: Dispatch = (context, incoming) => {
     return { code: "no-leader", detail, fields: { reason: "not-started" } };
   }
   const owner = fairnessKeyOf(request.caller);
-  const requestClass = classOf(match.id, request);
+  const requestClass = classOf(match, request, node);
   const rejection = admission.takeSlot(requestClass, owner, connection);
   if (rejection !== undefined) return rejection;
   const exchange = new Exchange(context, incoming, {

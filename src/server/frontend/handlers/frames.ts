@@ -104,7 +104,7 @@ export class Frames {
   handleFrame(frame: string | ParsedFrame): void {
     this.#guard(() => {
       const { text, requests, error } =
-        typeof frame === "string" ? parseFrame(frame, this.#from, this.#context.limits.urlCharacters) : frame;
+        typeof frame === "string" ? parseFrame(frame, this.#from, this.#context) : frame;
       if (error !== undefined) return this.#close(unreadableCode, error);
       for (const each of requests) this.#submit(each, Math.ceil(text.length / requests.length));
     });

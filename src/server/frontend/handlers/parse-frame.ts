@@ -1,4 +1,5 @@
 /** Parses and classifies the requests in a WebSocket frame, before any of them is queued or forwarded. */
+
 import { parse as parseJson } from "secure-json-parse";
 import { urgentHeader } from "../../../api/frames.ts";
 import type { RequestClass } from "../../../api/routes.ts";
@@ -10,6 +11,7 @@ import {
   identifyCaller,
   type Sender,
 } from "../listener/authenticate.ts";
+import type { HttpContext } from "./exchange.ts";
 import type { HandlerRequest } from "./handler-request.ts";
 import { classOf } from "./load-shedding/admission.ts";
 import type { Problem } from "./render/problems.ts";
@@ -60,7 +62,7 @@ export interface ParsedFrame {
   readonly error?: string;
 }
 
-export function parseFrame(text: string, from: FrameCaller, urlCharacters: number): ParsedFrame {
+export function parseFrame(text: string, from: FrameCaller, context: HttpContext): ParsedFrame {
   let parsed: unknown;
   try {
     parsed = parseJson(text);
@@ -70,20 +72,24 @@ export function parseFrame(text: string, from: FrameCaller, urlCharacters: numbe
   const list: readonly unknown[] = Array.isArray(parsed) ? parsed : [parsed];
   if (list.length > batchMax)
     return { text, requests: [], error: `a frame may contain at most ${batchMax} requests` };
-  return { text, requests: list.map((each) => parseRequest(each, from, urlCharacters)) };
+  return { text, requests: list.map((each) => parseRequest(each, from, context)) };
 }
 
-function parseRequest(parsed: unknown, from: FrameCaller, urlCharacters: number): FramedRequest {
+function parseRequest(parsed: unknown, from: FrameCaller, { limits, options }: HttpContext): FramedRequest {
   const request = (parsed ?? {}) as RequestFrame;
   const { n } = request;
   if (!Number.isSafeInteger(n)) return { n: undefined, requestClass: "ordinary" };
   const problem = validateRequest(parsed, requestFrame);
   const found =
-    problem === undefined ? routeOfTarget(request.method, request.path, urlCharacters) : { problem };
+    problem === undefined ? routeOfTarget(request.method, request.path, limits.urlCharacters) : { problem };
   if ("problem" in found) return { n, requestClass: "ordinary", problem: found.problem };
   const { match, query } = found;
   const { headers } = from;
   const caller = headers === undefined ? { grants: [] } : callerOf(from.identify());
-  const requestClass = classOf(match.id, { headers: headers ?? {}, body: request.body ?? {}, caller });
+  const requestClass = classOf(
+    match,
+    { headers: headers ?? {}, body: request.body ?? {}, caller },
+    options.node(),
+  );
   return { n, requestClass, request, match, query };
 }

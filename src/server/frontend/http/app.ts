@@ -105,11 +105,9 @@ export function createApp(context: HttpContext, proxy?: LeaderProxy): FastifyIns
     maybePrecompile(context);
     const message: Message = request.raw;
     const target = targetOf(request);
-    const requestClass = classOf(target.match.kind === "route" ? target.match.id : undefined, {
-      headers: message.headers,
-      body: undefined,
-      caller: message.headers[urgentHeader] === undefined ? undefined : peekCaller(options, message),
-    });
+    const { headers } = message;
+    const caller = headers[urgentHeader] === undefined ? undefined : peekCaller(options, message);
+    const requestClass = classOf(target.match, { headers, body: undefined, caller }, options.node());
     context.requestQueue.submit(requestClass, {
       owner: () => fairnessKeyOf(peekCaller(options, message)),
       // Fastify reads the body asynchronously, so the handler runs after `handle` has returned.
@@ -289,15 +287,15 @@ function serveNodeRoute(
   const { socket } = request.raw;
   const connection = connectionOf(context, socket);
   const httpRequest = requestOf(request, id);
+  const { target, match, address = "?" } = targetOf(request);
   if (wasDeniedSlot(socket)) {
     // The connection has a reserved slot, for this request only. A batch's class is known only now.
-    if (classOf(id, httpRequest) === "ordinary")
+    if (classOf(match, httpRequest, context.options.node()) === "ordinary")
       return sendProblem(context, tooManyClients(context.options), request, reply);
     reply.header("connection", "close");
   }
   const isLong = longRoutes.has(id);
   if (isLong) setIdleTimeout(socket, 0);
-  const { target, match, address = "?" } = targetOf(request);
   const incoming: HandlerRequest = {
     request: httpRequest,
     match: match as HandlerRequest["match"],

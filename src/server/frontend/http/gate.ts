@@ -73,7 +73,9 @@ function checkSender(
 }
 
 function hasSlot({ socket }: IncomingMessage, requestClass: RequestClass, owner: string): boolean {
-  return !wasDeniedSlot(socket) || (requestClass !== "ordinary" && takeReservedSlot(socket, owner));
+  return (
+    !wasDeniedSlot(socket) || (requestClass !== "ordinary" && takeReservedSlot(socket, owner, requestClass))
+  );
 }
 
 export function tooManyClients({ connections }: HttpServerOptions): Problem {

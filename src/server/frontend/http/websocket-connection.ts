@@ -92,7 +92,7 @@ export class WebSocketConnection implements FrameCarrier, ConnectedClient {
   }
 
   #parse(text: string): ParsedFrame {
-    return parseFrame(text, this.#opened.from, this.#context.limits.urlCharacters);
+    return parseFrame(text, this.#opened.from, this.#context);
   }
 
   #handleKeepAlives(frame: ParsedFrame, forwarding: Forwarding): void {

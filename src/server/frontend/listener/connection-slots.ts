@@ -3,9 +3,11 @@
  * slot until the connection closes. All other connections, including those in a TLS handshake, count as
  * unauthenticated and use no slot. When there are too many unauthenticated connections, the longest-idle one
  * is evicted. This order gives a new client time to present its token. When all slots are taken, a request that
- * keeps or frees something can still use a reserved slot, for that one request.
+ * keeps, frees or records something can still use a reserved slot, for that one request.
  */
+
 import type { Socket } from "node:net";
+import type { RequestClass } from "../../../api/routes.ts";
 import { FairShare } from "./fair-share.ts";
 
 /** Number of unauthenticated connections allowed even when all slots are taken. */
@@ -42,9 +44,9 @@ export function wasDeniedSlot(socket: object): boolean {
 }
 
 /** Gives a connection that was denied a slot a reserved one. Returns false if the caller has used its share. */
-export function takeReservedSlot(socket: object, owner: string): boolean {
+export function takeReservedSlot(socket: object, owner: string, requestClass: RequestClass): boolean {
   const connection = bySocket.get(socket);
-  return connection?.slots.takeReserved(connection, owner) === true;
+  return connection?.slots.takeReserved(connection, owner, requestClass) === true;
 }
 
 export class ConnectionSlots {
@@ -52,6 +54,7 @@ export class ConnectionSlots {
   readonly #taken = new Set<AcceptedConnection>();
   readonly #reserved = new Set<AcceptedConnection>();
   readonly #reserve = new FairShare(reservedMax);
+  readonly #recordReserve = new FairShare(reservedMax / 4);
   /** Ordered from least to most recently active. */
   readonly #unauthenticated = new Set<AcceptedConnection>();
   /**
@@ -98,13 +101,14 @@ export class ConnectionSlots {
     return true;
   }
 
-  takeReserved(connection: AcceptedConnection, owner: string): boolean {
-    if (!this.#unauthenticated.has(connection) || !this.#reserve.take(owner)) return false;
+  takeReserved(connection: AcceptedConnection, owner: string, requestClass: RequestClass): boolean {
+    const reserve = requestClass === "record" ? this.#recordReserve : this.#reserve;
+    if (!this.#unauthenticated.has(connection) || !reserve.take(owner)) return false;
     this.#unauthenticated.delete(connection);
     this.#reserved.add(connection);
     connection.socket.once("close", () => {
       this.#reserved.delete(connection);
-      this.#reserve.release(owner);
+      reserve.release(owner);
     });
     return true;
   }

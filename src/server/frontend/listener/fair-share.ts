@@ -45,6 +45,7 @@ export function perClass<T>(create: (requestClass: RequestClass) => T): Record<R
     probe: create("probe"),
     renewal: create("renewal"),
     release: create("release"),
+    record: create("record"),
     batch: create("batch"),
     ordinary: create("ordinary"),
   };

@@ -140,7 +140,7 @@ interface Link {
  * - `disconnect`: never held back, because it is not sent again.
  * - `cleanup`: a disconnect that cancels nothing and only frees memory, so it waits for other frames.
  */
-type FrameKind = "ordinary" | "deferrable" | "reserved" | "disconnect" | "cleanup";
+type FrameKind = "ordinary" | "deferrable" | "reserved" | "record" | "disconnect" | "cleanup";
 
 type Frame = ForwardedFrames["frames"][number];
 
@@ -343,8 +343,8 @@ export class Forwarding {
   #send(frame: Frame, kind: FrameKind): boolean {
     if (this.#link === undefined) return false;
     if (this.#isStuck) {
-      if (kind === "ordinary" || (frame[1] !== null && this.#characters > reservedCharactersMax))
-        return false;
+      const max = kind === "record" ? reservedCharactersMax / 2 : reservedCharactersMax;
+      if (kind === "ordinary" || (frame[1] !== null && this.#characters > max)) return false;
     } else if (kind !== "deferrable" && kind !== "cleanup" && !this.#isFlushDue) {
       this.#isFlushDue = true;
       this.clock.afterTurn(() => this.#flush());
@@ -404,7 +404,8 @@ function kindOf(frame: ClientFrame): FrameKind {
   // A renewal can wait for the next poll, because the leader delays renewals for longer than that to batch
   // them. A renewal that acknowledges a notification (`seen`) may free a lock, so it is sent immediately.
   if (isRenewal(frame) && requests[0]?.request?.body?.["seen"] === undefined) return "deferrable";
-  return requests.every(({ requestClass }) => requestClass !== "ordinary") ? "reserved" : "ordinary";
+  if (requests.some(({ requestClass }) => requestClass === "ordinary")) return "ordinary";
+  return requests.some(({ requestClass }) => requestClass === "record") ? "record" : "reserved";
 }
 
 /** A client whose frames are forwarded to the leader. */

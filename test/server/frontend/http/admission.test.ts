@@ -1,4 +1,4 @@
-/** With each limit exhausted in turn, a holder renews and releases, and an operator revokes. */
+/** With each limit exhausted in turn, a holder renews, records its job and releases, and an operator revokes. */
 import { connect, type Socket } from "node:net";
 import { afterEach, describe, expect, it } from "vitest";
 import { routeIds, routeOf } from "../../../../src/api/routes.ts";
@@ -27,6 +27,7 @@ async function start(options: ServeOptions): Promise<FrameClient> {
   await client.request("POST", "/v1/sessions", { sessionId, ttlMs: 60_000 });
   for (const lock of ["a", "b", "c"])
     await client.request("POST", "/v1/claims", { sessionId, claimId: lock, lock });
+  await client.request("POST", "/v1/claims/a:reserve-note", { sessionId, note: "7" });
   return client;
 }
 
@@ -56,6 +57,9 @@ async function overHttp(method: string, path: string, body?: object, header = "x
 async function expectHolderAndOperatorServed(): Promise<void> {
   const responses = [
     await overHttp("POST", keepalive, {}),
+    await overHttp("GET", "/v1/locks/a"),
+    await overHttp("POST", "/v1/claims/a:note", { sessionId, note: "7", replaces: "" }),
+    await overHttp("POST", "/v1/claims/a:report", { sessionId, outcome: "succeeded" }),
     await overHttp("DELETE", "/v1/claims/a", { sessionId }),
     await overHttp("GET", "/v1/locks/b", undefined, "holdfast-urgent: yes"),
     await overHttp("POST", "/v1/claims/b:revoke", { reason: "stuck" }),
@@ -93,10 +97,32 @@ describe("a holder and an operator are served", () => {
 
     const responses = await Promise.all([
       client.request("POST", keepalive),
+      client.request("GET", "/v1/locks/a"),
+      client.request("POST", "/v1/claims/a:note", { sessionId, note: "7" }),
       client.request("DELETE", "/v1/claims/a", { sessionId }),
       client.request("POST", "/v1/claims/b:revoke", { reason: "stuck" }),
     ]);
-    expect(responses.map(({ status }) => status)).toEqual([200, 200, 200]);
+    expect(responses.map(({ status }) => status)).toEqual([200, 200, 200, 200, 200]);
+  });
+
+  it("on a WebSocket that is full of note writes", async () => {
+    const client = await start({ limits: { pendingFrames: 5 } });
+    const write = (n: number) => ({
+      n,
+      method: "POST",
+      path: "/v1/claims/b:note",
+      body: { sessionId, note: "x" },
+    });
+
+    client.send([
+      ...[1, 2, 3, 4, 5, 6].map(write),
+      { n: 7, method: "DELETE", path: "/v1/claims/a", session: sessionId },
+    ]);
+
+    expect([await client.responseTo(6), await client.responseTo(7)]).toMatchObject([
+      { status: 503 },
+      { status: 200 },
+    ]);
   });
 
   it("on new connections at the connection limit, which then close", async () => {

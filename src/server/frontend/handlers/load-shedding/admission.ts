@@ -4,11 +4,15 @@
  * holder from renewing or releasing, or an operator from revoking.
  *
  *     connection slot ─▶ request queue ─▶ body memory ─▶ pending requests ─▶ proposal queue, log
- *     connection-slots   request-queue    takeBody       takeSlot            leader-term
+ *     connection-slots   request-queue    takeBody       takeSlot            proposal-admission
  */
+
 import { type Caller, hasRole } from "../../../../api/access.ts";
 import { urgentHeader } from "../../../../api/frames.ts";
-import { type RequestClass, type RouteId, routeOf } from "../../../../api/routes.ts";
+import { decodePathPart, toNfc } from "../../../../api/names.ts";
+import { type RequestClass, type RouteMatch, routeOf } from "../../../../api/routes.ts";
+import { noteNameOf } from "../../../../core/locks/note-store.ts";
+import type { HoldfastNode } from "../../../node/contract.ts";
 import { byteShares, FairShare, perClass } from "../../listener/fair-share.ts";
 import type { ListenerLimits } from "../../listener/limits.ts";
 import { type Problem, tooManyPending, tooManyRequests } from "../render/problems.ts";
@@ -28,14 +32,27 @@ export interface ConnectionLoad {
   readonly pending: Record<RequestClass, number>;
 }
 
-/** Returns a request's class. `id` is undefined if it matches no route. */
-export function classOf(id: RouteId | undefined, request: ClassifiedRequest): RequestClass {
-  const declared = id === undefined ? "ordinary" : routeOf(id).admission;
+export function classOf(
+  match: RouteMatch,
+  request: ClassifiedRequest,
+  node: HoldfastNode | undefined,
+): RequestClass {
+  if (match.kind !== "route") return "ordinary";
+  const declared = routeOf(match.id).admission;
   if (declared === "batch" && request.body !== undefined) return classOfBatch(request.body);
   if (declared !== "lookup") return declared;
   const { headers, caller } = request;
   const isUrgent = headers[urgentHeader] !== undefined && caller !== undefined && hasRole(caller, "operate");
-  return isUrgent ? "release" : "ordinary";
+  if (isUrgent) return "release";
+  return match.id === "get-lock" && hasReservedNote(node, match.param) ? "record" : "ordinary";
+}
+
+/** A `newer` job reads its lock's note before it records its number, so the read must get through as well. */
+function hasReservedNote(node: HoldfastNode | undefined, encodedName: string): boolean {
+  const state = node?.staleView().state;
+  if (state === undefined || state.notes.size === 0) return false;
+  const name = toNfc(decodePathPart(encodedName) ?? "");
+  return state.notes.get(noteNameOf(state, name))?.reserved !== undefined;
 }
 
 /** A batch is let in if any of its operations would be. Each operation is then admitted by its own class. */
@@ -51,8 +68,8 @@ export function unreadBytesMax({ responseBytes }: ListenerLimits, requestClass: 
   return requestClass === "ordinary" ? responseBytes : 2 * responseBytes;
 }
 
-/** Releases must fit into the reserve of the proposal queue, which does not tell callers apart. */
-const releasesMax = 16_384;
+/** Releases must fit into the reserve of the proposal queue, and notes must not fill it. It does not tell callers apart. */
+const pendingMax: Partial<Record<RequestClass, number>> = { release: 16_384, record: 16_384 };
 
 const tooManyBytes: Problem = {
   code: "overloaded",
@@ -66,9 +83,7 @@ export class Admission {
   readonly #bodies: Readonly<Record<RequestClass, FairShare>>;
 
   constructor({ requests, keptBytes }: ListenerLimits) {
-    this.#slots = perClass(
-      (each) => new FairShare(Math.min(requests, each === "release" ? releasesMax : Infinity)),
-    );
+    this.#slots = perClass((each) => new FairShare(Math.min(requests, pendingMax[each] ?? Infinity)));
     this.#bodies = byteShares(keptBytes / 2);
   }
 

@@ -136,7 +136,8 @@ class RunningBatch {
       this.#renewed.add(sessionId);
     }
     const translated = translators[op](operation);
-    context.requestQueue.submit(classOf(translated.id, request), {
+    const match = { kind: "route", id: translated.id, param: "" } as const;
+    context.requestQueue.submit(classOf(match, request, this.#exchange.node), {
       owner: () => fairnessKeyOf(request.caller),
       order: this.#order,
       handle: () => {
