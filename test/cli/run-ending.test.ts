@@ -12,7 +12,7 @@ afterEach(() => void vi.useRealTimers());
 const nothing = (): undefined => undefined;
 const report = { info: nothing, warn: nothing };
 const { signal } = new AbortController();
-const hold = { name: "job", claimId: "claim", resources: [], signal };
+const hold = { name: "job", claimId: "claim", names: ["job"], signal };
 const signals = {
   forwardTo: nothing,
   forgetHangUpAfter: nothing,
