@@ -74,10 +74,9 @@ export async function retryUntilDecided(
     // measured from the last renewal.
     return { kind: "undecided", detail, leftMs: Math.max(0, session.lease().ttlUntilMs - clock.now()) };
   };
-  const extendWhileHeld = (): void => {
-    if (isHeld?.()) untilMs = Math.max(untilMs, session.lease().ttlUntilMs);
-  };
+  let isTransient = false;
   for (;;) {
+    if (isTransient && isHeld?.()) untilMs = Math.max(untilMs, session.lease().ttlUntilMs);
     const leftMs = untilMs - clock.now();
     if (leftMs <= 0 || signal.aborted) return undecided();
     try {
@@ -88,11 +87,11 @@ export async function retryUntilDecided(
       detail = detailOf(response);
       // Do not retry a note that exceeds the cluster's size limit.
       if (response.status === 422) return undecided();
-      if (response.status >= 500) extendWhileHeld();
+      isTransient = response.status >= 500;
     } catch (error) {
       if (error instanceof CliError) detail = error.failure.detail;
       else if (!signal.aborted) throw error;
-      extendWhileHeld();
+      isTransient = true;
       if (session.hasLapsed) {
         const spentMs = clock.now() - Math.max(startedMs, session.lease().validUntilMs);
         untilMs = Math.max(untilMs, clock.now() + cleanup.extend(spentMs));
