@@ -57,6 +57,7 @@ export const logEvents = {
 
   "session-expired": "A session expired while it had claims.",
   "session-killed": "An operator killed a session.",
+  "limit-reached": "A quota or a load limit rejected a request. Logged once a minute for each limit.",
   "holder-gone": "An operator killed a session or ended a hand-back with `--holder-is-gone`.",
   "max-hold": "A hold reached its maximum duration.",
   revoked: "An operator revoked a claim.",

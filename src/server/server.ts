@@ -40,6 +40,7 @@ import type { RedisServer } from "./frontend/redis/server.ts";
 import { historyPeersOf, type NodeHistory, openHistory } from "./history/node-history.ts";
 import { appliedChangesOf } from "./history/records.ts";
 import { LazyIssuers } from "./identity/lazy-issuers.ts";
+import { createLimitSignals } from "./limit-signals.ts";
 import { checkNotLoopback } from "./loopback-check.ts";
 import { type MemoryBudgets, memoryBudgetsOf } from "./memory-budgets.ts";
 import type { createMetrics, Gauges, Metrics } from "./metrics/metrics.ts";
@@ -339,6 +340,7 @@ class RunningServer implements Server {
       metrics: this.#metrics,
       onResponse: (route, status, ms) => this.#metrics.recordResponse(route, status, ms),
       onRejection: (code) => this.#metrics.recordProblem(code),
+      onLimit: createLimitSignals(log, (code, limit) => this.#metrics.recordLimit(code, limit)),
       urlOf: (name) => this.#urlOf(name),
       tls: this.#tls,
       access: () => this.#access,

@@ -115,7 +115,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.job }}: {{ $value | humanize }} requests per second are rejected with {{ $labels.code }}."
-          runbook: docs/concepts/guarantees.md#limits
+          runbook: docs/reference/limits.md#signals-and-remedies
       - alert: HoldfastSessionsExpire
         # Tune this to your workload. Clients that shut down cleanly close their sessions.
         expr: max by (job) (increase(holdfast_sessions_ended_total{reason="expired"}[10m])) > 50

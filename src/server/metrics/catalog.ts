@@ -192,6 +192,11 @@ export const metricCatalog = {
     "total time from request to response, including long-poll waits",
     "route",
   ),
+  limit_rejections_total: counter(
+    "rejections in any protocol, by the limit in docs/reference/limits.md; absent until the first",
+    "code",
+    "limit",
+  ),
   http_problems_total: counter(
     "error responses, by the error code in docs/reference/errors.md; includes errors inside batch responses",
     "code",

@@ -96,6 +96,7 @@ export class Metrics implements Timings {
    */
   readonly #responses = new Map<string, Map<number, number>>();
   readonly #responseMs = new Map<string, number>();
+  readonly #limits = new Map<string, Map<string, number>>();
   readonly #problems = new Map<string, number>(errorCodes.map((code) => [code, 0]));
   readonly #delay: EventLoopDelay;
   readonly #gcObserver: PerformanceObserver;
@@ -217,6 +218,8 @@ export class Metrics implements Timings {
         this.#setTotal("http_requests_total", count, { route, status: String(status) });
     for (const [route, ms] of this.#responseMs)
       this.#setTotal("http_request_seconds_total", ms / 1_000, { route });
+    for (const [code, counts] of this.#limits)
+      for (const [limit, count] of counts) this.#setTotal("limit_rejections_total", count, { code, limit });
     for (const [code, count] of this.#problems) this.#setTotal("http_problems_total", count, { code });
     for (const [result, count] of this.#proposalSeconds.counts())
       this.#setTotal("raft_proposals_total", count, { result });
@@ -362,6 +365,11 @@ export class Metrics implements Timings {
   /** Counts a request, or a batch operation, that failed with this error code. */
   recordProblem(code: string): void {
     this.#problems.set(code, (this.#problems.get(code) ?? 0) + 1);
+  }
+
+  recordLimit(code: string, limit: string): void {
+    const counts = this.#limits.get(code) ?? new Map<string, number>();
+    this.#limits.set(code, counts.set(limit, (counts.get(limit) ?? 0) + 1));
   }
 
   recordProposal(result: string, ms: number): void {

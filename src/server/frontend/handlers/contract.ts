@@ -1,8 +1,10 @@
 /** Options and interface of the HTTP server. The server accesses the node only through `node/contract.ts`. */
+
 import type { Caller } from "../../../api/access.ts";
 import type { HistoryReader } from "../../history/contract.ts";
 import type { HoldfastNode } from "../../node/contract.ts";
 import type { GateOptions } from "../listener/authenticate.ts";
+import type { OnLimit } from "../listener/limits.ts";
 import type { OtherProtocol } from "../listener/listener.ts";
 
 /** Records an operator action, or a request that was rejected for lack of permissions. */
@@ -58,6 +60,8 @@ export interface HttpServerOptions extends GateOptions {
   onResponse?(route: string, status: number, ms: number): void;
   /** Called for each error response, including errors inside a batch response. */
   onRejection?(code: string): void;
+  /** Called when a limit rejects a request or closes a connection, in any protocol. */
+  readonly onLimit?: OnLimit | undefined;
   /**
    * Returns true if the process is about to exit. The node still serves requests, but `/readyz` reports not
    * ready.

@@ -5,7 +5,7 @@
 import type { Socket } from "node:net";
 import type { PortTls } from "../../certs/reloader.ts";
 import { violatesTlsPolicy } from "./authenticate.ts";
-import type { ListenerLimits } from "./limits.ts";
+import type { ListenerLimits, OnLimit } from "./limits.ts";
 import { type Activity, ProgressTimeout } from "./timeouts.ts";
 
 const checkEveryMs = 100;
@@ -30,10 +30,12 @@ interface Connection {
 export class Connections {
   readonly #tls: PortTls | undefined;
   readonly #limits: ListenerLimits;
+  readonly #onLimit: OnLimit | undefined;
   readonly #open = new Set<Connection>();
   #timer: NodeJS.Timeout | undefined;
 
-  constructor(tls: PortTls | undefined, limits: ListenerLimits) {
+  constructor(tls: PortTls | undefined, limits: ListenerLimits, onLimit?: OnLimit) {
+    this.#onLimit = onLimit;
     this.#tls = tls;
     this.#limits = limits;
   }
@@ -77,6 +79,11 @@ export class Connections {
     if (keptBytes <= this.#limits.keptBytes) return;
     // The largest consumers are clients that do not read their responses or that pipeline too many requests.
     for (const { bytes, socket } of sizes.sort((a, b) => b.bytes - a.bytes)) {
+      this.#onLimit?.(
+        "overloaded",
+        "buffers",
+        `Closed a connection from ${socket.remoteAddress} with ${bytes} buffered bytes.`,
+      );
       socket.destroy();
       keptBytes -= bytes;
       if (keptBytes <= this.#limits.keptBytes) return;

@@ -3,6 +3,9 @@
  * unit. None of these limits applies to how long a complete request may wait for its response. Pure.
  */
 
+/** `limit` is never chosen by a client: it is a quota's name, or the reason for an overload. */
+export type OnLimit = (code: "quota" | "overloaded", limit: string, detail: string) => void;
+
 export interface ListenerLimits {
   /**
    * A new connection is closed if it sends nothing within this time. Redis clients may connect long before

@@ -16,7 +16,7 @@ import { isSecure } from "./authenticate.ts";
 import { type AcceptedConnection, ConnectionSlots } from "./connection-slots.ts";
 import { Connections } from "./connections.ts";
 import { Handshakes } from "./handshakes.ts";
-import type { ListenerLimits } from "./limits.ts";
+import type { ListenerLimits, OnLimit } from "./limits.ts";
 import type { Activity } from "./timeouts.ts";
 
 /** A protocol other than HTTP on the same port. */
@@ -54,13 +54,14 @@ const handshakeMsMax = 5_000;
 interface ListenerOptions {
   readonly tls?: PortTls | undefined;
   readonly others?: OtherProtocol;
+  readonly onLimit?: OnLimit | undefined;
   /** Maximum number of connected clients. */
   readonly connections: number;
 }
 
 export function createListener(
   app: HttpServer,
-  { tls, others, connections: max }: ListenerOptions,
+  { tls, others, onLimit, connections: max }: ListenerOptions,
   limits: ListenerLimits,
   /** Returns the size of an HTTP connection's responses that are not yet in the socket's buffer. */
   heldBytes: (socket: Socket) => number,
@@ -79,7 +80,7 @@ export function createListener(
   tls?.certificates.follow((certificates) => secure?.setSecureContext(tlsOptionsOf(certificates)));
   const silent = new Set<Socket>();
   const slots = new ConnectionSlots(max);
-  const connections = new Connections(tls, limits);
+  const connections = new Connections(tls, limits, onLimit);
   const handshakes = new Handshakes();
   const serve = (socket: Socket, accepted: AcceptedConnection | undefined): void => {
     silent.add(socket);

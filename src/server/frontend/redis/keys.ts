@@ -10,6 +10,7 @@ import { InvariantError } from "../../../base/assert.ts";
 import type { KeyChange } from "../../../core/locks/commands.ts";
 import type { HoldfastNode, View } from "../../node/contract.ts";
 import { byteShares, type FairShare, RoundRobinQueue } from "../listener/fair-share.ts";
+import type { OnLimit } from "../listener/limits.ts";
 import { ErrorReply, type RedisReply } from "./reply.ts";
 import { classOfCommand } from "./request-class.ts";
 import { BatchKeySpace, isOwnedBy } from "./space.ts";
@@ -47,6 +48,7 @@ export interface KeysHost {
   after(ms: number, run: () => void): void;
   /** Called when a request triggers a bug. */
   failed(error: unknown): void;
+  readonly onLimit?: OnLimit | undefined;
 }
 
 /** Maximum number of requests per log entry. */
@@ -64,6 +66,7 @@ const gatherMs = 2;
  */
 const triesMax = 20;
 
+const rejected = "A Redis request was rejected.";
 const tooMany = new ErrorReply("TRYAGAIN overloaded (queue)");
 
 interface Decided {
@@ -103,7 +106,10 @@ export class Keys {
 
   submit(request: KeysRequest): void {
     const { caller, bytes, requestClass, queueKey } = request;
-    if (!this.#bytes[requestClass].take(caller, bytes)) return request.onReply(tooMany);
+    if (!this.#bytes[requestClass].take(caller, bytes)) {
+      this.#host.onLimit?.("overloaded", "requests", rejected);
+      return request.onReply(tooMany);
+    }
     this.#waiting.add(queueKey, request);
     if (this.#size >= this.#startThreshold) this.#begin();
   }
@@ -176,6 +182,9 @@ export class Keys {
   #write(node: HoldfastNode, decided: Decided, tries: number): void {
     const { requests, replies, changes: keys = [] } = decided;
     node.propose({ kind: "change-keys", keys }, (reply) => {
+      if (reply.kind === "overloaded") this.#host.onLimit?.("overloaded", reply.reason, rejected);
+      if (reply.kind === "applied" && reply.outcome.kind === "quota")
+        this.#host.onLimit?.("quota", reply.outcome.limit, rejected);
       if (reply.kind === "overloaded" && (reply.reason === "queue" || reply.reason === "log-full"))
         return this.#shed(requests, new ErrorReply(`TRYAGAIN overloaded (${reply.reason})`));
       if (reply.kind === "not-leader" || reply.kind === "indeterminate") return this.#finish(requests);

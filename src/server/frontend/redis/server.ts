@@ -15,7 +15,7 @@ import {
   type Sender,
   violatesTlsPolicy,
 } from "../listener/authenticate.ts";
-import type { ListenerLimits } from "../listener/limits.ts";
+import type { ListenerLimits, OnLimit } from "../listener/limits.ts";
 import type { OtherProtocol } from "../listener/listener.ts";
 import type { Activity } from "../listener/timeouts.ts";
 import { RedisConnection, type RedisConnectionHost, secureOnly } from "./connection.ts";
@@ -29,6 +29,7 @@ export interface RedisOptions extends GateOptions {
   urlOf(name: string): string | undefined;
   /** Called when a command or script is not supported. */
   onUnsupported(what: string, why: string): void;
+  readonly onLimit?: OnLimit | undefined;
   /** Called when a request is denied for lack of permissions. */
   onDenied(why: string, from: Sender): void;
   /** Called when a proxied connection to the leader fails or breaks. */
@@ -74,6 +75,7 @@ export class RedisServer implements OtherProtocol {
       bytesMax: this.#limits.keptBytes,
       after: (ms, run) => void (ms === 0 ? setImmediate(run) : setTimeout(run, ms)),
       failed: options.failed,
+      onLimit: options.onLimit,
     });
     this.#scripts = new Scripts((sha, why) => options.onUnsupported(`script ${sha}`, why));
   }

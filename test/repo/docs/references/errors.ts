@@ -88,6 +88,7 @@ export const reasons: Readonly<Record<string, Described<string>>> = {
     connections: "The node has reached `node.connections`.",
     memory: "The memory limit for in-flight request bodies has been reached.",
     watchers: "There are too many long polls for changes, or for a new leader.",
+    searches: "There are too many concurrent history requests.",
     snapshot: "The snapshot for this request failed.",
   } satisfies Described<NodeOverload> & Described<string>,
   "503 no-leader": {

@@ -92,13 +92,17 @@ it("a Redis client that does not read its replies is disconnected", async () => 
 });
 
 it("the client that uses the most memory is disconnected when the total exceeds the limit", async () => {
-  const server = await start({ limits: { keptBytes: 500_000 } });
+  const reached: string[] = [];
+  const server = await start({
+    limits: { keptBytes: 500_000 },
+    http: { onLimit: (_, limit) => void reached.push(limit) },
+  });
   const small = client(server, login + encoded("MULTI") + encoded("SET", "a", "v".repeat(1_000)));
 
   const large = client(server, login + encoded("MULTI") + encoded("SET", "a", "v".repeat(4_000)).repeat(200));
 
   await until(() => large.isClosed);
-  expect(small.isClosed).toBe(false);
+  expect([small.isClosed, reached]).toEqual([false, ["buffers"]]);
 });
 
 it("existing plaintext Redis clients are disconnected once the node requires TLS", async () => {

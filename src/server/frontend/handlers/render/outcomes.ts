@@ -95,15 +95,10 @@ export function problemForOutcome(outcome: Outcome, view: View, budget?: Respons
       const { limit, max, token } = outcome;
       const tokenSuffix = token === undefined ? "" : ` for token "${token}"`;
       if (limit === "jobs") {
-        const detail = `Monitored jobs are limited to ${max}${tokenSuffix}. Remove unneeded ones with \`holdfast jobs rm\`, or raise node.jobs.`;
+        const detail = `Monitored jobs are limited to ${max}${tokenSuffix}. Remove unneeded ones with \`holdfast jobs rm NAME\`, or raise node.jobs.`;
         return { code: "quota", detail, fields: { limit, max } };
       }
-      const more =
-        token === undefined ? "" : ", or ask an operator to raise the limit with `holdfast token set`";
-      const remedy =
-        limit === "noteBytes"
-          ? "Remove unneeded notes with `holdfast notes remove`"
-          : `Release claims or close sessions first${more}`;
+      const remedy = quotaRemedyOf(limit);
       return {
         code: "quota",
         detail: `Quota exceeded: ${limit} is limited to ${max}${tokenSuffix}. ${remedy}.`,
@@ -399,11 +394,32 @@ export function unappliedProblem(
   }
 }
 
+function quotaRemedyOf(limit: string): string {
+  const raise = "or ask an operator to raise the limit with";
+  const setting = `${raise} \`holdfast cluster settings set ${limit} N\``;
+  switch (limit) {
+    case "noteBytes":
+      return "Remove unneeded notes with `holdfast notes remove PREFIX`";
+    case "tokens":
+      return "Delete unneeded ones with `holdfast token delete TOKEN`";
+    case "sessionsMax":
+      return `Close sessions first, ${raise} \`holdfast token set TOKEN --sessions-max N\``;
+    case "claimsMax":
+      return `Release claims first, ${raise} \`holdfast token set TOKEN --claims-max N\``;
+    case "semaphores":
+      return `Delete unused ones with \`holdfast semaphore delete NAME\`, ${setting}`;
+    case "waitersPerName":
+      return `Retry later, ${setting}`;
+    default:
+      return `Release claims or close sessions first, ${setting}`;
+  }
+}
+
 const overloadMessages = {
   queue: "This node's request queue is full. Back off and retry.",
   notes: "The memory limit for labels and metadata has been reached. Use shorter values, or release claims.",
   claims:
     "The memory limit for sessions and claims has been reached. Release some claims, or give the nodes more memory.",
   "log-full":
-    "This node's log has reached its size limit; locks can still be released. An operator must free up space.",
+    "This node's log has reached its size limit; locks can still be released. Retry after the next snapshot, or ask an operator to raise node.logBytes.",
 } as const;

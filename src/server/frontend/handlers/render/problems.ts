@@ -138,6 +138,8 @@ export function problemBody(
   options: HttpServerOptions,
 ): ProblemBody {
   options.onRejection?.(code);
+  if (code === "quota" || code === "overloaded")
+    options.onLimit?.(code, String(fields?.[code === "quota" ? "limit" : "reason"]), detail);
   const { title, status, retryable, retryAfterMs } = errorEntry(code);
   return {
     type: errorType(code),

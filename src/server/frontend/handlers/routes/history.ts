@@ -44,7 +44,11 @@ function serve<Result>(
     );
   const owner = fairnessKeyOf(request.caller);
   if (!searches.slots.take(owner))
-    return exchange.reject("overloaded", "Too many concurrent history requests. Retry, or try another node.");
+    return exchange.reject(
+      "overloaded",
+      "Too many concurrent history requests. Retry, or try another node.",
+      { reason: "searches" },
+    );
   exchange.reportStaleness();
   const asOf = asOfNow(exchange);
   const remote = { method, parameters, grants: request.caller.grants, owner };
