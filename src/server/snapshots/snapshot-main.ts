@@ -57,7 +57,7 @@ function prefetchEntries(last: LogIndex): EntrySource {
 }
 
 process.once("message", ({ path, order: job, memory }: SnapshotTask) => {
-  watchMemory(memory);
+  if (memory !== undefined) watchMemory(memory);
   const ended = (made: SnapshotJobResult): void => send({ kind: "ended", made }, () => process.exit());
   makeSnapshot(snapshotFilesIn(path), job, prefetchEntries(job.header.last.index), ended);
 });
