@@ -449,8 +449,32 @@ export const responseSchemas = {
         },
       ),
     },
-    { clusterId: text, name: text, leader: text, settings: numbers, joining: listOf(ref("Joiner")) },
+    {
+      clusterId: text,
+      name: text,
+      leader: text,
+      settings: numbers,
+      joining: listOf(ref("Joiner")),
+      memory: ref("Memory"),
+    },
   ),
+  Memory: shape({
+    source: {
+      type: "string",
+      description: "What sets the budget: `node.memoryBytes`, `cgroup`, `host` or `heap`.",
+    },
+    totalBytes: { ...count, description: "Memory for this node and its snapshot process together." },
+    usedBytes: { ...count, description: "Estimated memory of the state that counts against `usedBytesMax`." },
+    usedBytesMax: { ...count, description: "Memory budget for the state while this node is the leader." },
+    kinds: { ...numbers, description: "Estimated bytes by kind of record, whether or not they count." },
+    consumers: {
+      ...listOf(shape({ name: text, bytes: count })),
+      description: "The five largest consumers: access tokens, `(redis)` or `(no-token)`.",
+    },
+    textLength: { ...count, description: "Total length of all labels, owners and metadata." },
+    textLengthMax: count,
+    rememberedClaims: count,
+  }),
   Configuration: shape({
     index: { ...count, description: "Index of the log entry that contains the configuration." },
     phase: { type: "string", enum: ["at-rest", "catching-up", "joint"] },

@@ -43,6 +43,10 @@ export const memberProblems = {
     summary: "has not applied all committed entries",
     remedy: "If it does not catch up, check its disk and its connection to the leader.",
   },
+  "memory-full": {
+    summary: "has used up its memory budget",
+    remedy: "Find the largest consumers with `holdfast cluster status`, or give it more memory.",
+  },
   "disk-slow": {
     summary: "has a persistently slow disk",
     remedy: "Check what else uses its disk, or move it to a faster one.",
@@ -51,11 +55,22 @@ export const memberProblems = {
     summary: "repeatedly fails to take a snapshot",
     remedy: "Look for snapshot-dropped in its log, and check its memory.",
   },
+  "memory-low": {
+    summary: "has used most of its memory budget",
+    remedy: "Find the largest consumers with `holdfast cluster status`, or give it more memory.",
+  },
+  "clock-offset": {
+    summary: "has a clock that differs from those of most other members",
+    remedy: "Check its time synchronization. Leases are safe, but job alerts and timestamps may be wrong.",
+  },
 } as const satisfies Record<string, ProblemEntry>;
 
 export type MemberProblem = keyof typeof memberProblems;
 
 export const memberProblemCodes = Object.keys(memberProblems) as readonly MemberProblem[];
+
+/** No lease depends on a wall clock, and the majority's clocks may be the wrong ones. */
+const rankedCodes = memberProblemCodes.filter((code) => code !== "clock-offset");
 
 export function isMemberProblem(code: string): code is MemberProblem {
   return Object.hasOwn(memberProblems, code);
@@ -66,7 +81,7 @@ export function isMemberProblem(code: string): code is MemberProblem {
  * members are ordered by the worst problem that they do not share.
  */
 export function rankFor(problems: readonly MemberProblem[]): number {
-  return memberProblemCodes.reduce((rank, code) => 2 * rank + Number(problems.includes(code)), 0);
+  return rankedCodes.reduce((rank, code) => 2 * rank + Number(problems.includes(code)), 0);
 }
 
 /** Returns the problem and its remedy, as two or three sentences for an operator. */

@@ -24,6 +24,7 @@ import { signSequencer } from "../fencing/signature.ts";
 import { AddressBook } from "./addresses.ts";
 import type { CertificateReloader, PortTls } from "./certs/reloader.ts";
 import { loadCertificates } from "./certs/startup.ts";
+import { ClockOffsets, clockIntervalMs } from "./clock-offsets.ts";
 import { bindAddressOf } from "./config/address.ts";
 import { anonymousRole, type ClusterConfig, type MemberConfig } from "./config/types.ts";
 import {
@@ -46,6 +47,7 @@ import { type MemoryBudgets, memoryBudgetsOf } from "./memory-budgets.ts";
 import type { createMetrics, Gauges, Metrics } from "./metrics/metrics.ts";
 import { createNode } from "./node/driver.ts";
 import type { NodeDriver, NodeHost } from "./node/host.ts";
+import { logMemory, memoryReportOf } from "./node/memory-report.ts";
 import { entriesBeforeSnapshot } from "./node/snapshot-loader.ts";
 import { nodeLimitsOf, raftConfigOf } from "./node-options.ts";
 import { redisOptions } from "./redis-options.ts";
@@ -178,6 +180,11 @@ class RunningServer implements Server {
   #telemetry: Telemetry | undefined;
   readonly #budgets: MemoryBudgets;
   #ticker: NodeJS.Timeout | undefined;
+  readonly #clockOffsets = new ClockOffsets({
+    wallMs: () => Date.now(),
+    monotonicMs: () => performance.now(),
+  });
+  #clockTimer: NodeJS.Timeout | undefined;
   readonly #certificates: CertificateReloader | undefined;
   /** The timer that checks for new certificates. */
   readonly #reloadTimer: NodeJS.Timeout | undefined;
@@ -323,7 +330,14 @@ class RunningServer implements Server {
   #handleMessage(from: string, message: PeerMessage): void {
     if (message.kind === "keys-request" || message.kind === "keys")
       this.#issuers.loaded?.handleMessage(from, message);
+    else if (message.kind === "clock") this.#clockOffsets.handleReading(from, message.wallMs);
     else this.#driver?.message(from, message);
+  }
+
+  #sendClock(): void {
+    for (const { member, connected } of this.#transport?.peers() ?? [])
+      if (member !== undefined && connected)
+        this.#transport?.send(member, { kind: "clock", wallMs: Date.now() });
   }
 
   #clientOptions(): HttpServerOptions {
@@ -332,6 +346,7 @@ class RunningServer implements Server {
       name: id,
       clusterName: config.clusterName,
       noteBytesMax: this.#budgets.noteBytes,
+      memoryBudgets: this.#budgets,
       jobsMax: config.node.jobs,
       node: () => this.#driver,
       history: () => this.#history?.journal,
@@ -436,6 +451,8 @@ class RunningServer implements Server {
       host: this.#hostOf(identityMember(identity), telemetry),
     });
     this.#driver = driver;
+    logMemory(log, memoryReportOf(start.state, this.#budgets));
+    this.#clockTimer = setInterval(() => this.#guard(() => this.#sendClock()), clockIntervalMs).unref();
     const deliverTick = (): void => this.#guard(() => driver.tick());
     this.#ticker = setInterval(() => {
       // After a stall, drain the socket backlog first. Then deliver a single tick, regardless of how many
@@ -456,7 +473,11 @@ class RunningServer implements Server {
       probe: (member) => transport.probe(member),
       peers: () => transport.peers(),
       joiners: () => transport.joiners(),
-      problems: () => [...(this.#certificates?.problems() ?? []), ...this.#issuers.problems()],
+      problems: () => [
+        ...(this.#certificates?.problems() ?? []),
+        ...this.#issuers.problems(),
+        ...this.#clockOffsets.problems(),
+      ],
       timings: this.#metrics,
       trace: telemetry.recordEvent,
       applied: (entry, outcome, changes, state) => {
@@ -549,6 +570,7 @@ class RunningServer implements Server {
     if (this.#driver === undefined) return undefined;
     return this.#telemetry?.readGauges(this.#driver, {
       noteBytesMax: this.#budgets.noteBytes,
+      memory: memoryReportOf(this.#driver.staleView().state, this.#budgets),
       connections: this.#http?.connections ?? 0,
       connectionsMax: this.#options.config.node.connections,
       watchers: this.#http?.watchers ?? 0,
@@ -596,6 +618,7 @@ class RunningServer implements Server {
       await handOver(driver, { self: this.#self.id, electionTimeoutMs, log, isFailed: () => this.#isFailed });
     }
     clearInterval(this.#reloadTimer);
+    clearInterval(this.#clockTimer);
     await this.#http?.close();
     clearInterval(this.#ticker);
     this.#driver?.stop();

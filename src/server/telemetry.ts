@@ -20,7 +20,10 @@ export interface TelemetryOptions {
 }
 
 /** The gauges that come from the HTTP server and the configuration. */
-type OtherGauges = Pick<Gauges, "noteBytesMax" | "connections" | "connectionsMax" | "watchers" | "issuers">;
+type OtherGauges = Pick<
+  Gauges,
+  "memory" | "noteBytesMax" | "connections" | "connectionsMax" | "watchers" | "issuers"
+>;
 
 /** The interval between checks for unreachable members. */
 const reachabilityCheckMs = 1_000;

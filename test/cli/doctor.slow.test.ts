@@ -825,6 +825,7 @@ describe("log dump", () => {
       "report-job": { kind: "report-job", ...session, claimId, report: { outcome: "failed" } },
       "remove-job": { kind: "remove-job", wallMs, name: "old" },
       "end-hand-back": { kind: "end-hand-back", wallMs, name: "old", fence: 7, note: "why" },
+      "forget-claims": { kind: "forget-claims", wallMs, count: 3 },
       "set-token": {
         kind: "set-token",
         wallMs,
@@ -913,6 +914,7 @@ describe("log dump", () => {
       { kind: "report-job", ...ref },
       { kind: "remove-job", name: "old" },
       { kind: "end-hand-back", fence: 7 },
+      { kind: "forget-claims", count: 3 },
       { kind: "set-token", name: "ci" },
       { kind: "delete-token" },
       { kind: "write-note", text: "done", ...ref },

@@ -1,11 +1,7 @@
 /** The state here is too large for a snapshot from memory, so this also covers the real snapshot process. */
 import { expect, it, onTestFinished } from "vitest";
 import { Cluster } from "../support/cluster.ts";
-
-interface Result {
-  readonly status: number;
-  readonly body: { readonly reason?: string; readonly results?: readonly Result[] };
-}
+import { post as postTo } from "../support/plain-api.ts";
 
 it("a node that is filled until it rejects claims takes a snapshot, and opens its state with less memory", async () => {
   const edit = (yaml: string) =>
@@ -15,15 +11,7 @@ it("a node that is filled until it rejects claims takes a snapshot, and opens it
   const cluster = await Cluster.start({ size: 1, edit });
   onTestFinished(() => cluster.destroy());
   const node = await cluster.leader();
-  const post = async (path: string, body: object = {}) => {
-    const headers = { "content-type": "application/json" };
-    const response = await fetch(`${node.url}/v1/${path}`, {
-      method: "POST",
-      headers,
-      body: JSON.stringify(body),
-    });
-    return { status: response.status, body: await response.json() } as Result;
-  };
+  const post = (path: string, body?: object) => postTo(node.url, path, body);
   const sessionId = "a-session-that-fills-the-node";
   await post("sessions", { sessionId, ttlMs: 3_600_000 });
   const claim = (n: number) => ({

@@ -1,16 +1,40 @@
-import { afterEach, expect, it, vi } from "vitest";
+import { expect, it } from "vitest";
+import { cgroupLimitBytes } from "../../src/server/cgroup-limit.ts";
 import { memoryBudgetsOf } from "../../src/server/memory-budgets.ts";
 
 const mib = 2 ** 20;
-afterEach(() => vi.restoreAllMocks());
 
 it.each([
-  { configured: 0, cgroup: 1_024, heap: 4_096, state: 176 },
-  { configured: 512, cgroup: 1_024, heap: 4_096, state: 48 },
-  { configured: 240, cgroup: 0, heap: 4_096, state: 20 },
-  { configured: 0, cgroup: 0, heap: 256, state: 128 },
-])("the state's budget in MiB follows from %j", ({ configured, cgroup, heap, state }) => {
-  vi.spyOn(process, "constrainedMemory").mockReturnValue(cgroup * mib);
+  { configured: 0, cgroup: 1_024, heap: 4_096, state: 176, source: "cgroup" },
+  { configured: 512, cgroup: 1_024, heap: 4_096, state: 48, source: "node.memoryBytes" },
+  { configured: 240, cgroup: Infinity, heap: 4_096, state: 20, source: "node.memoryBytes" },
+  { configured: 0, cgroup: Infinity, heap: 256, state: 128, source: "heap" },
+])("the state's budget in MiB follows from %j", ({ configured, cgroup, heap, state, source }) => {
+  expect(memoryBudgetsOf(configured * mib, heap * mib, cgroup * mib)).toMatchObject({
+    stateBytes: state * mib,
+    source,
+  });
+});
 
-  expect(Math.round(memoryBudgetsOf(configured * mib, heap * mib).stateBytes / mib)).toBe(state);
+const v1 = (root: string) => `40 36 0:36 ${root} /v1 rw shared:9 - cgroup cgroup rw,memory\n`;
+const v2 = "46 36 0:42 / /v2 rw - cgroup2 cgroup2 rw\n";
+
+it.each<[string, string, string, Record<string, string>, number]>([
+  ["a v2 slice", "0::/a/b", v2, { "/v2/a/b/memory.max": "max\n", "/v2/a/memory.max": "500\n" }, 500],
+  ["a v2 service", "0::/a/b", v2, { "/v2/a/b/memory.max": "400", "/v2/a/memory.max": "500" }, 400],
+  ["a v2 container", "0::/", v2, { "/v2/memory.max": "500", "/v2/memory.high": "100" }, 500],
+  ["a hybrid host", "4:memory:/a/b\n0::/", v2 + v1("/"), { "/v1/a/memory.limit_in_bytes": "500" }, 500],
+  ["a v1 container", "4:memory:/a b", v1("/a\\040b"), { "/v1/memory.limit_in_bytes": "500" }, 500],
+  ["a v1 reservation", "4:memory:/", v1("/"), { "/v1/memory.soft_limit_in_bytes": "100" }, Infinity],
+  ["a hidden parent", "4:memory:/a", v1("/a"), { "/v1/memory.stat": "hierarchical_memory_limit 5" }, 5],
+  ["an unrelated mount", "4:memory:/a", v1("/b"), { "/v1/memory.limit_in_bytes": "500" }, Infinity],
+  ["no cgroups", "", "", {}, Infinity],
+])("the cgroup limit is the lowest hard limit, with %s", (_, groups, mounts, limits, expected) => {
+  const files: Record<string, string> = {
+    ...limits,
+    "/proc/self/cgroup": groups,
+    "/proc/self/mountinfo": mounts,
+  };
+
+  expect(cgroupLimitBytes((path) => files[path] ?? "")).toBe(expected);
 });

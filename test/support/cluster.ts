@@ -42,6 +42,8 @@ export interface StartOptions extends Pick<NodeOptions, "inProcess"> {
   readonly data?: string;
   /** Node.js options and script to run. Defaults to the built CLI. */
   readonly program?: readonly string[];
+  /** A command that prepares the process and then executes its arguments. */
+  readonly launcher?: readonly string[];
   /** Additional environment variables. */
   readonly environment?: Readonly<Record<string, string>>;
   /** Runs the node in its own session, which Linux's autogroup scheduling gives its own share of the CPUs. */
@@ -57,14 +59,15 @@ export interface RunningServer {
 function startNodeProcess(
   { config, id, data }: { readonly config: string; readonly id: string; readonly data: string },
   onText: (text: string) => void,
-  { program: command = [program], environment: extra, hasOwnSession = false }: StartOptions,
+  { program: command = [program], environment: extra, hasOwnSession = false, launcher = [] }: StartOptions,
 ): RunningServer {
   const args = [...command, "server", "--config", config, "--id", id, "--data", data];
   // A terminal's signals do not reach another session.
   if (hasOwnSession) args.push("--until-stdin-ends");
   // Nodes also read configuration from the environment, so drop `HOLDFAST_*`.
   const environment = Object.entries(process.env).filter(([name]) => !name.startsWith("HOLDFAST_"));
-  const child = spawn(process.execPath, args, {
+  const [file, ...rest] = [...launcher, process.execPath, ...args];
+  const child = spawn(file as string, rest, {
     env: { ...Object.fromEntries(environment), ...extra },
     detached: hasOwnSession,
     stdio: [hasOwnSession ? "pipe" : "ignore", "ignore", "pipe"],

@@ -109,6 +109,15 @@ groups:
         annotations:
           summary: "{{ $labels.instance }}: {{ $value | humanize }} clients are connected. At node.connections new ones are rejected."
           runbook: docs/operations/sizing.md#sizing
+      - alert: HoldfastMemoryFills
+        # An access token can be rejected from 90% on. There is no delay, because a leak can be fast.
+        expr: >-
+          max by (job) (holdfast_state_used_bytes / holdfast_state_used_bytes_max) > 0.75
+          or max by (job) (holdfast_metadata_characters / holdfast_metadata_characters_max) > 0.75
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.job }}: {{ $value | humanizePercentage }} of the memory budget is in use. New claims may soon be rejected."
+          runbook: docs/operations/sizing.md#when-memory-fills
       - alert: HoldfastRefusesForLimits
         expr: sum by (job, code) (rate(holdfast_http_problems_total{code=~"quota|overloaded"}[5m])) > 1
         for: 5m

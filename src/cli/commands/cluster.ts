@@ -4,6 +4,7 @@
 
 import type { ClusterView, SettingsView, WhoamiView } from "../../api/types.ts";
 import { parseDuration } from "../../base/duration.ts";
+import { formatMebibytes } from "../../base/mebibytes.ts";
 import { exchange, sleep } from "../../clients/typescript/transport/index.ts";
 import { viewOf } from "../../clients/typescript/values/index.ts";
 import { isSettingName, type SettingName, settingBounds, settingNames } from "../../core/locks/settings.ts";
@@ -18,7 +19,7 @@ import { properties, table } from "../output.ts";
 /** Prints the cluster status. Returns 69 if the cluster has no leader. */
 export async function status({ options, output }: Online): Promise<number> {
   const response = await fetchLeaderView(connect(options));
-  const { name, clusterId, node, leader, term, revision, counts, members } = response.body;
+  const { name, clusterId, node, leader, term, revision, counts, members, memory } = response.body;
   const isCounted = await hasCounts(response.body);
   const fields = {
     cluster: name,
@@ -32,6 +33,7 @@ export async function status({ options, output }: Online): Promise<number> {
       : `? (${formatUnknownCounts(node)})`,
     ...(isCounted && counts.notes !== undefined ? { notes: formatNoteUsage(counts) } : {}),
     log: `${counts.logBytes} bytes`,
+    ...(isCounted && memory !== undefined ? memoryFields(memory) : {}),
   };
   const rows = members.map((member) => {
     const { id, role, state, http } = member;
@@ -91,6 +93,20 @@ export async function fetchLeaderView(
 
 function formatNoteUsage({ notes, noteBytes, noteBytesMax }: ClusterView["counts"]): string {
   return `${notes}, ${noteBytes}${noteBytesMax === undefined ? "" : ` of ${noteBytesMax}`} bytes`;
+}
+
+function memoryFields(memory: NonNullable<ClusterView["memory"]>): Readonly<Record<string, string>> {
+  const { usedBytes, usedBytesMax, totalBytes, source, kinds, consumers } = memory;
+  const [used, max, total] = [usedBytes, usedBytesMax, totalBytes].map(formatMebibytes);
+  const list = (sizes: readonly (readonly [string, number])[]): string =>
+    sizes.map(([name, bytes]) => `${name} ${formatMebibytes(bytes)}`).join(", ") || "none";
+  return {
+    memory: `${used} of ${max} (${Math.floor((100 * usedBytes) / usedBytesMax)}%); node ${total}; limited by ${source}`,
+    records: list(Object.entries(kinds).filter(([, bytes]) => bytes > 0)),
+    largest: list(consumers.map(({ name, bytes }) => [name, bytes])),
+    metadata: `${memory.textLength} of ${memory.textLengthMax} characters`,
+    ended: `${memory.rememberedClaims} claims remembered`,
+  };
 }
 
 const countsTimeoutMs = 1_000;

@@ -155,6 +155,7 @@ function redactCommand(command: Command): object {
     case "delete-token":
     case "remove-notes":
     case "remove-job":
+    case "forget-claims":
     case "found":
     case "advance-time":
     case "revoke":

@@ -165,6 +165,7 @@ const commands = new Kinds<UnstampedCommand>(
     "report-job": { ...claimFields, report: jobReport },
     "remove-job": { name },
     "end-hand-back": { name, fence: count, note },
+    "forget-claims": { count },
   },
   { first: 1, constants: { wallMs: 0 } },
 );

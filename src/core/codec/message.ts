@@ -12,7 +12,7 @@ import { Fields, Source } from "./fields.ts";
 import { array, flag, list, maybe, packRow, record, type Shape, type Shapes, text } from "./shape.ts";
 
 /** Any message that one member sends to another. */
-export type PeerMessage = Message | SnapshotTransfer | Tally | HealthReport | KeysMessage;
+export type PeerMessage = Message | SnapshotTransfer | Tally | HealthReport | KeysMessage | ClockReading;
 
 /**
  * Messages that a follower uses to fetch a snapshot file offered by the leader. `index` is the snapshot's
@@ -56,6 +56,12 @@ export interface HealthReport {
 }
 
 const problemsMax = 32;
+
+/** The sender's wall clock, in Unix milliseconds (`clock-offsets.ts`). */
+interface ClockReading {
+  readonly kind: "clock";
+  readonly wallMs: number;
+}
 
 /** Messages with which members share a JWT issuer's public keys (`identity/issuer.ts`). `issuer` is its URL. */
 export type KeysMessage = KeysRequest | SharedKeys;
@@ -155,6 +161,7 @@ const shapes = {
   health: message("health", { problems: list(text(64)) }),
   "keys-request": message("keys-request", { issuer: issuerUrl, isUrgent: flag }),
   keys: message("keys", { issuer: issuerUrl, json: bytes }),
+  clock: message("clock", { wallMs: count }),
 };
 
 const names = Object.keys(shapes) as (keyof typeof shapes)[];
@@ -173,6 +180,7 @@ export function encodeMessage(message: PeerMessage): Uint8Array {
  * no such form. A peer closes the connection on an unknown type or field.
  */
 export function forMinorVersion(minor: number, message: PeerMessage): PeerMessage | undefined {
+  if (minor < 3 && message.kind === "clock") return undefined;
   if (minor < 2 && (message.kind === "keys-request" || message.kind === "keys")) return undefined;
   if (minor >= 1) return message;
   if (message.kind === "health") return undefined;

@@ -5,7 +5,7 @@
  * claims. See Guarantees §4 and §5.
  */
 import { assert, present } from "../../base/assert.ts";
-import { extraResourcesLength } from "./memory-usage.ts";
+import { countBarrier } from "./memory-usage.ts";
 import { addTokenUsage } from "./quotas.ts";
 import type {
   Barrier,
@@ -67,7 +67,7 @@ export function addBarrier(state: LockState, barrier: Barrier): void {
   const { fence, resources } = barrier;
   state.barriers.set(fence, barrier);
   addTokenUsage(state, barrier.realm, "claims", 1);
-  state.textLength += extraResourcesLength(resources.map(({ resource }) => resource));
+  countBarrier(state, barrier, 1);
   for (const claimed of resources) {
     mutableBarriers(claimed.resource).add(barrier);
     if (claimed.mode === "permits") claimed.resource.cooling += claimed.kept;
@@ -92,7 +92,7 @@ export function lowerBarrier(state: LockState, barrier: Barrier, touched: Touche
   });
   state.barriers.delete(barrier.fence);
   addTokenUsage(state, barrier.realm, "claims", -1);
-  state.textLength -= extraResourcesLength(barrier.resources.map(({ resource }) => resource));
+  countBarrier(state, barrier, -1);
   for (const claimed of barrier.resources) {
     const { resource } = claimed;
     mutableBarriers(resource).delete(barrier);

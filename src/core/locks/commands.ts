@@ -59,6 +59,7 @@ export type UnstampedCommand =
   | StartJobCommand
   | ReportJobCommand
   | RemoveJobCommand
+  | ForgetClaimsCommand
   | CancelCommand
   | SetSemaphoreCommand
   | DeleteSemaphoreCommand
@@ -89,6 +90,13 @@ export interface BootstrapCommand {
 /** Advances cluster time, so that expired deadlines are handled. */
 interface AdvanceTimeCommand {
   readonly kind: "advance-time";
+}
+
+/** Frees the memory of remembered claims. Only the leader proposes it. */
+export interface ForgetClaimsCommand {
+  readonly kind: "forget-claims";
+  /** How many numbered claims to forget, besides the claims that exceed `rememberedClaims`. */
+  readonly count: number;
 }
 
 export interface OpenSessionCommand {

@@ -3,7 +3,7 @@
  * string length. All are derived from the claims, so snapshots omit them.
  */
 
-import { claimExtraBytes, claimTextLength } from "./memory-usage.ts";
+import { countClaim } from "./memory-usage.ts";
 import { indexOwner, unindexOwner } from "./owners.ts";
 import { addTokenUsage } from "./quotas.ts";
 import { type Claim, type LockState, ownDeadline } from "./records.ts";
@@ -22,12 +22,11 @@ export function unindexClaim(state: LockState, claim: Claim): void {
 }
 
 function count(state: LockState, claim: Claim, delta: 1 | -1): void {
-  const { state: claimState, session, terms, requested } = claim;
+  const { state: claimState, session } = claim;
   if (claimState === "waiting") state.waitingCount += delta;
   else state.heldCount += delta;
   addTokenUsage(state, session.realm, "claims", delta);
-  state.textLength += delta * claimTextLength(terms, requested);
-  state.extraBytes += delta * claimExtraBytes(claim);
+  countClaim(state, claim, delta);
 }
 
 /** Adds a mark for the claim's own deadline, if it has one. */

@@ -11,11 +11,13 @@
  * Pure and deterministic: the same entries produce byte-identical state on every replica (Guarantees rules 4,
  * 7, I12). It reads no clock, randomness or configuration, only the entry and the state.
  */
+
 import { assert, present, unreachable } from "../../base/assert.ts";
 import { compareStrings } from "../../base/order.ts";
 import { acquire, cancel, release, shrink } from "./claims.ts";
 import type { BootstrapCommand, Command, SetSettingsCommand } from "./commands.ts";
 import { dropStaleMarks, endDueBefore, sweep, sweepAll } from "./expiry.ts";
+import { forgetClaims } from "./forget-claims.ts";
 import { grantAvailable } from "./grants.ts";
 import { removeJob, reportJob, startJob } from "./jobs.ts";
 import { changeKeys } from "./keys.ts";
@@ -160,6 +162,8 @@ function execute(state: LockState, command: Exclude<Command, BootstrapCommand>, 
       return reportJob(state, command);
     case "remove-job":
       return removeJob(state, command);
+    case "forget-claims":
+      return forgetClaims(state, command);
     case "cancel":
       return cancel(state, command, touched);
     case "set-semaphore":

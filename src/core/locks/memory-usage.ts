@@ -7,14 +7,16 @@
  */
 import type { ClaimTerms, Metadata, UnstampedCommand } from "./commands.ts";
 import { keysLengthMax } from "./once-keys.ts";
-import type {
-  Claim,
-  ClaimRejection,
-  LockNote,
-  LockState,
-  ReadableState,
-  Resource,
-  Session,
+import {
+  type Barrier,
+  type Claim,
+  type ClaimRejection,
+  keysSessionId,
+  type LockNote,
+  type LockState,
+  type ReadableState,
+  type Resource,
+  type Session,
 } from "./records.ts";
 import { bareTombstonesVersion, sharesVersion } from "./versions.ts";
 
@@ -85,42 +87,110 @@ export const recordBytes = {
   metadataPair: 130,
   barrier: 1_000,
   session: 1_100,
-  /** With typical strings. */
-  rememberedClaim: 650,
+  rememberedRow: 200,
+  /** The request and terms of a remembered claim. Consecutive claims of a session share them if they are equal. */
+  rememberedRequest: 250,
+  rejection: 130,
+  blocker: 40,
+  /** A remembered claim that does not fit in a row. */
+  rememberedWhole: 350,
 } as const;
 
-/** Returns the memory of a live claim that neither its record nor `claimTextLength` covers. */
-export function claimExtraBytes({ id, requested, terms }: Pick<Claim, "id" | "requested" | "terms">): number {
+/** The consumers that are not access tokens. Neither is a valid realm or token name. */
+export const redisConsumer = "(redis)";
+export const tokenlessConsumer = "(no-token)";
+
+/** Returns the account that a session's memory is charged to: its token's realm, or one of the two above. */
+export function consumerOf({ id, realm }: Pick<Session, "id" | "realm">): string {
+  return realm ?? (id === keysSessionId ? redisConsumer : tokenlessConsumer);
+}
+
+/** Adds a live claim to the state's totals, or removes it. */
+export function countClaim(state: LockState, { id, session, requested, terms }: Claim, delta: 1 | -1): void {
   const pairs = terms.metadata.length;
-  return (
+  const bytes =
+    recordBytes.unpackedClaim +
     2 * (id.length + (requested[0]?.name.length ?? 0)) +
     (terms.owner === undefined && pairs === 0 ? 0 : recordBytes.terms) +
-    pairs * recordBytes.metadataPair
+    pairs * recordBytes.metadataPair;
+  state.recordBytes.claims += charge(
+    state,
+    consumerOf(session),
+    delta * bytes,
+    delta * claimTextLength(terms, requested),
   );
 }
 
-/** Adds a live session to the state's totals, or removes it. */
 export function countSession(state: LockState, session: Session, delta: 1 | -1): void {
-  state.textLength += delta * sessionTextLength(session);
-  state.extraBytes += delta * session.metadata.length * recordBytes.metadataPair;
+  const bytes = recordBytes.session + session.metadata.length * recordBytes.metadataPair;
+  state.recordBytes.sessions += charge(
+    state,
+    consumerOf(session),
+    delta * bytes,
+    delta * sessionTextLength(session),
+  );
 }
+
+export function countBarrier(
+  state: LockState,
+  { realm = tokenlessConsumer, resources }: Barrier,
+  delta: 1 | -1,
+): void {
+  const length = extraResourcesLength(resources.map(({ resource }) => resource));
+  state.recordBytes.barriers += charge(state, realm, delta * recordBytes.barrier, delta * length);
+}
+
+/** Returns the bytes that it has charged, including those of the text. */
+function charge(state: LockState, consumer: string, bareBytes: number, textLength: number): number {
+  const bytes = bareBytes + 2 * textLength;
+  state.textLength += textLength;
+  const usage = state.consumers.get(consumer);
+  if (usage === undefined) state.consumers.set(consumer, { bytes, textLength });
+  else {
+    usage.bytes += bytes;
+    usage.textLength += textLength;
+    if (usage.bytes === 0) state.consumers.delete(consumer);
+  }
+  return bytes;
+}
+
+const savedByPacking = recordBytes.unpackedClaim - recordBytes.packedHold;
 
 /** Estimates the memory of what clients can release. It differs between members, which pack different holds. */
 export function liveBytes(state: ReadableState): number {
-  const packed = state.idleHolds.size;
+  return state.recordBytes.sessions + claimBytes(state) + state.recordBytes.barriers;
+}
+
+/** Includes the ended claims of which a session has yet to be notified. */
+function claimBytes(state: ReadableState): number {
+  const unseen = state.claims.size - state.remembered.size - state.heldCount - state.waitingCount;
   return (
-    packed * recordBytes.packedHold +
-    (state.claims.size - state.remembered.size - packed) * recordBytes.unpackedClaim +
-    state.barriers.size * recordBytes.barrier +
-    state.sessions.size * recordBytes.session +
-    state.extraBytes +
-    2 * state.textLength
+    state.recordBytes.claims + unseen * recordBytes.unpackedClaim - state.idleHolds.size * savedByPacking
   );
+}
+
+/** Returns one consumer's part of `liveBytes`. */
+export function consumerBytes({ consumers, idleHolds }: ReadableState, consumer: string): number {
+  return (consumers.get(consumer)?.bytes ?? 0) - idleHolds.sizeOf(consumer) * savedByPacking;
 }
 
 /** Estimates the memory of ended claims and sessions, and of notes. */
 export function retainedBytes({ remembered, tombstones, noteBytes }: ReadableState): number {
-  return remembered.size * recordBytes.rememberedClaim + tombstones.size * recordBytes.session + noteBytes;
+  return remembered.bytes + tombstones.size * recordBytes.session + noteBytes;
+}
+
+/** Breaks down the sum of `liveBytes` and `retainedBytes`. The keys appear in metrics and in the API. */
+export function bytesByKind(state: ReadableState): Readonly<Record<string, number>> {
+  const { bytes, numberedBytes } = state.remembered;
+  return {
+    sessions: state.recordBytes.sessions,
+    claims: claimBytes(state),
+    "lock-delays": state.recordBytes.barriers,
+    notes: state.noteBytes,
+    "ended-sessions": state.tombstones.size * recordBytes.session,
+    "ended-claims": bytes - numberedBytes,
+    reclaimable: numberedBytes,
+  };
 }
 
 function lengthOf(metadata: Metadata): number {

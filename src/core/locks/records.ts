@@ -513,6 +513,8 @@ export interface Records<V> {
 /** Scans the packed holds. Each is the only claim on one lock, and is identified here by that lock's name. */
 export interface IdleHolds {
   readonly size: number;
+  /** Returns the number of packed holds of one consumer (`consumerOf`). */
+  sizeOf(consumer: string): number;
   scanNames(visit: (name: string) => void): Scan;
   /** Finds the oldest matching holds. */
   scanOldest(wanted: ClaimSelector): Scan<readonly string[]>;
@@ -542,6 +544,15 @@ export interface SessionClaims {
 
 interface Remembered {
   readonly size: number;
+  /** What `rememberedClaims` limits: a multi-resource claim counts once per resource. */
+  readonly weight: number;
+  /** Estimated memory. It can differ between members. */
+  readonly bytes: number;
+  /** The part of `size` and `bytes` that is due to claims with an ID of the form `<ref>_<n>`. */
+  readonly numberedSize: number;
+  readonly numberedBytes: number;
+  /** Returns the IDs of the oldest numbered claims, except those whose fencing token passes `isKept`. */
+  oldestNumbered(count: number, isKept: (fence: number) => boolean): readonly string[];
   ids(): Iterable<string>;
   /** Returns the claim that was granted with this fencing token. */
   withFence(fence: number): Claim | undefined;
@@ -707,8 +718,10 @@ export interface LockState {
    * Derived from the records, so snapshots omit it.
    */
   textLength: number;
-  /** The memory of live claims and sessions beyond their records and text. Derived, so snapshots omit it. */
-  extraBytes: number;
+  /** The memory of live records, as if no hold were packed. Derived, so snapshots omit it. */
+  readonly recordBytes: { sessions: number; claims: number; barriers: number };
+  /** `recordBytes` and `textLength` by consumer (`consumerOf`). Consumers without records are absent. */
+  readonly consumers: Map<string, { bytes: number; textLength: number }>;
   /** Approximate memory used by all notes (`noteBytes`). Derived from the notes, so snapshots omit it. */
   noteBytes: number;
   /** The claim changes made by the last entry. */

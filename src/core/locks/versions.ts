@@ -82,3 +82,6 @@ export const revokeByFenceVersion = 12;
 
 /** First version in which ended sessions keep no metadata. */
 export const bareTombstonesVersion = 11;
+
+/** First version with `forget-claims`. */
+export const forgetClaimsVersion = 12;

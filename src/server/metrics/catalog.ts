@@ -159,6 +159,20 @@ export const metricCatalog = {
   note_bytes_max: gauge(
     "memory budget for notes while this node is the leader; a single access token may use half of it",
   ),
+  memory_budget_bytes: gauge(
+    "memory for this node and its snapshot process, labeled with what limits the state",
+    "source",
+  ),
+  state_bytes: gauge("estimated memory of the state, by kind of record", "kind"),
+  state_used_bytes: gauge("estimated memory of the state that counts against its budget"),
+  state_used_bytes_max: gauge("memory budget for the state while this node is the leader"),
+  state_consumer_bytes: gauge(
+    "estimated memory of the five largest consumers: access tokens, `(redis)` or `(no-token)`",
+    "consumer",
+  ),
+  metadata_characters: gauge("total length of all labels, owners and metadata"),
+  metadata_characters_max: gauge("limit on that length while this node is the leader"),
+  remembered_claims: gauge("ended claims that count toward the setting `rememberedClaims`"),
   jobs: gauge("monitored jobs, by state", "state"),
   job_overdue: gauge("1 if the job has had no success for longer than it may", "lock"),
   job_failures: gauge("unsuccessful runs of the job since its last success", "lock"),

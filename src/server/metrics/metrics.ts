@@ -3,6 +3,7 @@
  * time. Recording an event costs a single addition. This module must never slow down a request or throw to
  * its caller.
  */
+
 import { type PerformanceEntry, PerformanceObserver, performance } from "node:perf_hooks";
 import { Counter, Gauge, type Metric, Registry } from "prom-client";
 import { errorCodes } from "../../api/errors.ts";
@@ -14,6 +15,7 @@ import type { NodeCertificates } from "../certs/folder.ts";
 import type { IssuerStatus } from "../identity/contract.ts";
 import type { MemberStatus, NodeStatus } from "../node/contract.ts";
 import type { NodeEvent, Timings } from "../node/host.ts";
+import type { MemoryReport } from "../node/memory-report.ts";
 import { AppliedCounts, type AppliedEntryId } from "./applied.ts";
 import { type MetricEntry, type MetricName, metricCatalog, metricPrefix } from "./catalog.ts";
 import { Distribution, Distributions } from "./distribution.ts";
@@ -35,6 +37,7 @@ export interface Gauges {
   readonly notes: number;
   readonly noteBytes: number;
   readonly noteBytesMax: number;
+  readonly memory: MemoryReport;
   readonly clusterTimeMs: number;
   /** Open client connections. */
   readonly connections: number;
@@ -286,6 +289,20 @@ export class Metrics implements Timings {
     this.#set("client_connections", gauges.connections);
     this.#set("client_connections_max", gauges.connectionsMax);
     this.#set("watchers", gauges.watchers);
+    this.#collectMemory(gauges.memory);
+  }
+
+  #collectMemory(memory: MemoryReport): void {
+    this.#set("memory_budget_bytes", memory.totalBytes, { source: memory.source });
+    for (const [kind, bytes] of Object.entries(memory.kinds)) this.#set("state_bytes", bytes, { kind });
+    this.#set("state_used_bytes", memory.usedBytes);
+    this.#set("state_used_bytes_max", memory.usedBytesMax);
+    this.#gauges.get("state_consumer_bytes")?.reset();
+    for (const { name, bytes } of memory.consumers)
+      this.#set("state_consumer_bytes", bytes, { consumer: name });
+    this.#set("metadata_characters", memory.textLength);
+    this.#set("metadata_characters_max", memory.textLengthMax);
+    this.#set("remembered_claims", memory.rememberedClaims);
   }
 
   /** Publishes the metrics of one peer. Values that only the leader knows are omitted on other nodes. */

@@ -21,6 +21,7 @@ import { apply, hasBootstrapped, NewerVersionError, newestVersion } from "../../
 import type { KeepAliveOutcome, Outcome } from "../../core/locks/outcomes.ts";
 import type { Claim, LockState } from "../../core/locks/records.ts";
 import { smallWeightMax, weightWithin } from "../../core/locks/snapshot/weight.ts";
+import { forgetClaimsVersion } from "../../core/locks/versions.ts";
 import { createConfiguration, isReplica, noMembers, replicasWithout } from "../../core/raft/configuration.ts";
 import { Raft } from "../../core/raft/raft.ts";
 import type {
@@ -63,6 +64,7 @@ import { phaseOf, planMembers, quorumSummaryOf } from "./membership-plan.ts";
 import type { StartState } from "./snapshot-loader.ts";
 import type { LoadedSnapshot } from "./snapshot-reader.ts";
 import { Snapshots } from "./snapshots.ts";
+import { fullnessOf } from "./state-budget.ts";
 import { memberStatuses } from "./status.ts";
 
 function configurationOf(initialMembers: readonly MemberId[]): ConfigurationAt {
@@ -147,6 +149,8 @@ class Driver implements NodeDriver {
       isBehind: () => this.#missing() > 0,
       isLogBlocked: () => this.#logFullness() === "exhausted" && !this.#snapshots.isCurrent,
       isServing: () => this.isServing,
+      memoryFullness: () => fullnessOf(this.#state, options.limits),
+      doAllReportMemory: () => this.#state.version >= forgetClaimsVersion,
       broadcast: (report) => this.#broadcast(report),
     });
     this.#toApply = new ApplyQueue(this.#raft, this.#logCache, () => this.#requestTurn());
@@ -163,6 +167,7 @@ class Driver implements NodeDriver {
         maker: snapshotMaker,
         self: raft.self,
         everyBytes: Math.min(limits.snapshotEveryBytes, limits.logBytes / 4),
+        startLogBytes: this.#options.storage.logBytes,
         interimBytes: limits.interimSnapshotBytes,
         partBytes: limits.snapshotPartBytes,
         retryTicks: raft.electionTicks,
@@ -214,8 +219,8 @@ class Driver implements NodeDriver {
       return this.#snapshots.handleRequest(from, message);
     }
     if (message.kind === "snapshot-part") return this.#snapshots.handlePart(message);
-    // The server passes these to its issuers.
-    if (message.kind === "keys-request" || message.kind === "keys") return;
+    // The server handles these itself.
+    if (message.kind === "keys-request" || message.kind === "keys" || message.kind === "clock") return;
     if (message.kind === "tally") return this.#handleTally(from, message);
     if (message.kind === "health") return this.#health.handleReport(from, message);
     if (message.kind === "heartbeat-response" && message.term === this.#leaderTerm?.term)

@@ -20,6 +20,10 @@ export interface HealthDeps {
   /** True while this node, as the leader, could append nothing until a snapshot completes. */
   readonly isLogBlocked: () => boolean;
   readonly isServing: () => boolean;
+  /** The used fraction of the memory budget. */
+  readonly memoryFullness: () => number;
+  /** False during an upgrade, when a member that reports no memory problem may have even less room. */
+  readonly doAllReportMemory: () => boolean;
   readonly broadcast: (report: HealthReport) => void;
 }
 
@@ -34,6 +38,13 @@ const failedSnapshotsMin = 2;
  * would not notice a slow or hung disk.
  */
 const blockedTimeoutsMin = 3;
+/** The fullness at which each problem begins. An access token can be rejected from 90% on. */
+const memoryLevels = [
+  { problem: "memory-full", fullness: 0.99 },
+  { problem: "memory-low", fullness: 0.85 },
+] as const;
+/** A memory problem ends this far below its level, so that a state that hovers there does not move leadership. */
+const memoryHysteresis = 0.05;
 
 export class Health {
   readonly disk: DiskMonitor;
@@ -64,7 +75,16 @@ export class Health {
     if (this.#undialableChecks >= failedChecksMin) problems.push("undialable");
     if (this.#blockedTicks >= blockedTimeoutsMin * config.electionTicks) problems.push("log-full");
     if (this.#failedSnapshots >= failedSnapshotsMin) problems.push("snapshots-failing");
-    return [...problems, ...(host.problems?.() ?? [])];
+    return [...problems, ...this.#memoryProblems(), ...(host.problems?.() ?? [])];
+  }
+
+  #memoryProblems(): readonly MemberProblem[] {
+    const current = this.#deps.memoryFullness();
+    const level = memoryLevels.find(
+      ({ problem, fullness }) =>
+        current >= fullness - (this.#reported.includes(problem) ? memoryHysteresis : 0),
+    );
+    return level === undefined ? [] : [level.problem];
   }
 
   reportedBy(member: MemberId): readonly MemberProblem[] {
@@ -113,10 +133,13 @@ export class Health {
   }
 
   #updateRanks(): void {
-    const { config, raft, isServing } = this.#deps;
-    const ranks = new Map(Array.from(this.#reports, ([member, { problems }]) => [member, rankFor(problems)]));
+    const { config, raft, isServing, doAllReportMemory } = this.#deps;
+    const isComparable = (code: MemberProblem): boolean =>
+      doAllReportMemory() || memoryLevels.every(({ problem }) => problem !== code);
+    const rankOf = (problems: readonly MemberProblem[]): number => rankFor(problems.filter(isComparable));
+    const ranks = new Map(Array.from(this.#reports, ([member, { problems }]) => [member, rankOf(problems)]));
     // A serving leader falls behind only under load, which would follow leadership to the next member.
     const own = this.#reported.filter((problem) => problem !== "behind" || !isServing());
-    raft.setRanks(ranks.set(config.self, rankFor(own)));
+    raft.setRanks(ranks.set(config.self, rankOf(own)));
   }
 }

@@ -29,7 +29,7 @@ import {
 } from "./proposals.ts";
 import { Reads } from "./reads.ts";
 import { RoundTrips } from "./round-trips.ts";
-import { addedTextLength, exceedsBudget } from "./state-budget.ts";
+import { addedTextLength, exceedsBudget, exceedsTextLimit, forgetProposal } from "./state-budget.ts";
 
 /** The parts of the node that outlive a term. */
 export interface LeaderTermDeps {
@@ -86,6 +86,7 @@ export class LeaderTerm {
   #isTimeProposed = false;
   #isBootstrapProposed = false;
   #isVersionProposed = false;
+  #isForgetProposed = false;
 
   /**
    * Must be called after Raft has reported that this member is the leader, because cluster time starts
@@ -145,10 +146,15 @@ export class LeaderTerm {
     const textLength = addedTextLength(this.#state, proposal);
     if (
       textLength > 0 &&
-      this.#state.textLength + this.#pendingTextLength + textLength > this.#options.limits.textLength
+      exceedsTextLimit(
+        this.#state,
+        proposal,
+        this.#pendingTextLength + textLength,
+        this.#options.limits.textLength,
+      )
     )
       return reply({ kind: "overloaded", reason: "notes" });
-    const pending = this.#queue.size + this.#pending.size;
+    const pending = { count: this.#queue.size + this.#pending.size, textLength: this.#pendingTextLength };
     if (exceedsBudget(this.#state, proposal, pending, this.#options.limits.stateBytes))
       return reply({ kind: "overloaded", reason: "claims" });
     this.#pendingTextLength += textLength;
@@ -269,6 +275,18 @@ export class LeaderTerm {
     this.#maybeAdvanceTime(now);
     this.#maybeFreeLogSpace();
     this.#maybeRaiseVersion();
+    this.#maybeForgetClaims();
+  }
+
+  #maybeForgetClaims(): void {
+    if (this.#isForgetProposed || this.#deps.logFullness() === "exhausted") return;
+    const proposal = forgetProposal(this.#state, this.#options.limits.stateBytes);
+    if (proposal === undefined) return;
+    this.#isForgetProposed = true;
+    this.#queue.add(proposal, () => {
+      this.#isForgetProposed = false;
+    });
+    this.#deps.requestTurn();
   }
 
   /**

@@ -57,6 +57,8 @@ export interface SnapshotsOptions extends ScheduleOptions {
   readonly partBytes: number;
   /** A request for a part is retried after this many ticks without a reply. */
   readonly retryTicks: number;
+  /** The size of the stored log at startup. */
+  readonly startLogBytes?: number;
   readonly host: SnapshotsHost;
 }
 
@@ -137,6 +139,11 @@ export class Snapshots {
   #fullPriorityLeft = 0;
   /** For each snapshot, the time at which a backup last requested a part. */
   readonly #sentAtMs = new Map<LogIndex, number>();
+  /**
+   * A restart resets the schedule to the latest snapshot, even an interim one, so a node that restarts often would
+   * never compact its log. If it starts with a long log, its first snapshot is therefore a regular one.
+   */
+  #isCompactionOverdue: boolean;
   #isStopped = false;
   /** Callers waiting for a snapshot that covers at least `index`. */
   #requests: { readonly index: LogIndex; readonly done: (result: OnDemandResult) => void }[] = [];
@@ -145,6 +152,7 @@ export class Snapshots {
     this.#options = options;
     this.#newest = newest;
     this.#regularIndex = newest?.index ?? 0;
+    this.#isCompactionOverdue = (options.startLogBytes ?? 0) >= 2 * options.everyBytes;
     this.#schedule = new SnapshotSchedule(options, this.#regularIndex);
   }
 
@@ -202,10 +210,11 @@ export class Snapshots {
     return this.#schedule.bytesBehind === 0 && this.#making === undefined;
   }
 
-  #make(atLeast: LogBoundary, kind: SnapshotKind = "regular"): void {
+  #make(atLeast: LogBoundary, due: SnapshotKind = "regular"): void {
     const { scope, maker, host, everyBytes } = this.#options;
     const small = host.smallState();
-    if (small === undefined && kind === "interim") return;
+    if (small === undefined && due === "interim") return;
+    const kind = this.#isCompactionOverdue ? "regular" : due;
     const last = small === undefined ? atLeast : host.boundaryAt(small.state.revision);
     const base = this.#newest?.index ?? 0;
     if (last.index <= base) return;
@@ -220,8 +229,9 @@ export class Snapshots {
         : host.entries(from, last.index, feedBytes, take);
     const { clusterId } = scope;
     const header = { clusterId, last, configuration: host.configurationAt(last.index) };
-    const isLate = this.#fullPriorityLeft > 0;
-    if (isLate) this.#fullPriorityLeft--;
+    // On a saturated host, low priority would keep a backup waiting ten times as long.
+    const isLate = this.#fullPriorityLeft > 0 || this.#requests.length > 0;
+    if (this.#fullPriorityLeft > 0) this.#fullPriorityLeft--;
     const encoded = small && encodeState(header, small.state);
     maker.make({ base, header, isLate, encoded, isInterim: kind === "interim" }, entries, (result) =>
       this.#run(() => {
@@ -233,6 +243,7 @@ export class Snapshots {
           return this.#handleEnded(dropReasonOf(result));
         }
         this.#newest = last;
+        this.#isCompactionOverdue = false;
         this.#schedule.recordMade(kind, last.index, appliedBytes, small?.size ?? 1);
         if (this.#schedule.bytesBehind >= slowFactor * everyBytes) this.#fullPriorityLeft = fullPriorityCount;
         const ms = Math.round(host.monotonicMs() - beganMs);

@@ -1,28 +1,117 @@
-/** Decides whether a proposal fits the state's memory budget. Only the leader does; followers apply everything. */
+/**
+ * The state's memory budget: what counts against it, whose proposals fit, and when ended claims give way. Only the
+ * leader enforces it; followers apply everything.
+ */
 import type { KeyChange } from "../../core/locks/commands.ts";
 import {
   claimTextLength,
   commandTextLength,
+  consumerBytes,
+  consumerOf,
   liveBytes,
   recordBytes,
+  redisConsumer,
   retainedBytes,
+  tokenlessConsumer,
 } from "../../core/locks/memory-usage.ts";
 import type { ReadableState } from "../../core/locks/records.ts";
+import { forgetClaimsVersion } from "../../core/locks/versions.ts";
 import type { Proposal } from "./contract.ts";
+import type { NodeLimits } from "./host.ts";
+
+export type StateLimits = Pick<NodeLimits, "stateBytes" | "textLength">;
+
+/** The proposals that are not applied yet. */
+export interface PendingLoad {
+  readonly count: number;
+  readonly textLength: number;
+}
 
 /** Releasing frees no retained record, so if those could take the whole budget, no claim would ever fit again. */
-const retainedShareMax = 3 / 4;
+const retainedShareMax = 1 / 2;
+/** An access token may use this much of what all other consumers leave, so even several leaks leave some room. */
+const tokenShareMax = 0.9;
+/** Retained records, which keep growing after a leak has been stopped, never lock out a consumer this small. */
+const smallShareMax = 1 / 20;
+/** The newest numbered claims are kept even in a full state, because their clients may still be retrying. */
+const reclaimableShareMin = 1 / 16;
 
-/** `pending` is the number of proposals that are not applied yet. A retry always fits. */
+/**
+ * Returns the bytes that count against the budget. Numbered ended claims do not, because the leader forgets them as
+ * needed. During an upgrade it cannot yet, but rejecting work would not free them either.
+ */
+export function usedBytes(state: ReadableState, budgetBytes: number): number {
+  return liveBytes(state) + Math.min(keptBytes(state), retainedShareMax * budgetBytes);
+}
+
+function keptBytes(state: ReadableState): number {
+  return retainedBytes(state) - state.remembered.numberedBytes;
+}
+
+/** Returns the used fraction of the limit that is closer to being reached. */
+export function fullnessOf(state: ReadableState, { stateBytes, textLength }: StateLimits): number {
+  return Math.max(usedBytes(state, stateBytes) / stateBytes, state.textLength / textLength);
+}
+
+/** A retry always fits. Pending proposals count as the caller's own, so that a burst cannot exceed its share. */
 export function exceedsBudget(
   state: ReadableState,
   proposal: Proposal,
-  pending: number,
+  pending: PendingLoad,
   budgetBytes: number,
 ): boolean {
-  const retained = Math.min(retainedBytes(state), retainedShareMax * budgetBytes);
-  if (liveBytes(state) + retained + pending * recordBytes.unpackedClaim < budgetBytes) return false;
-  return addsRecords(state, proposal);
+  const pendingBytes = pending.count * recordBytes.unpackedClaim + 2 * pending.textLength;
+  const used = usedBytes(state, budgetBytes) + pendingBytes;
+  if (used < tokenShareMax * budgetBytes || !addsRecords(state, proposal)) return false;
+  const consumer = proposerOf(state, proposal);
+  const own = consumerBytes(state, consumer) + pendingBytes;
+  const others = (own < smallShareMax * budgetBytes ? liveBytes(state) + pendingBytes : used) - own;
+  return own >= shareOf(state, consumer) * (budgetBytes - others);
+}
+
+/** `addedLength` is the string length of this proposal and of the pending ones. */
+export function exceedsTextLimit(
+  state: ReadableState,
+  proposal: Proposal,
+  addedLength: number,
+  lengthMax: number,
+): boolean {
+  if (state.textLength + addedLength <= tokenShareMax * lengthMax) return false;
+  const consumer = proposerOf(state, proposal);
+  const own = state.consumers.get(consumer)?.textLength ?? 0;
+  return own + addedLength > shareOf(state, consumer) * (lengthMax - (state.textLength - own));
+}
+
+function proposerOf({ sessions }: ReadableState, proposal: Proposal): string {
+  if (proposal.kind === "open-session") return proposal.realm ?? tokenlessConsumer;
+  if (proposal.kind !== "acquire") return redisConsumer;
+  const session = sessions.get(proposal.sessionId);
+  return session === undefined ? tokenlessConsumer : consumerOf(session);
+}
+
+/** The exemptions are those of the other quotas (`quotas.ts`, `keys.ts`). */
+function shareOf({ tokens }: ReadableState, consumer: string): number {
+  return consumer === tokenlessConsumer || (consumer === redisConsumer && tokens.size === 0)
+    ? 1
+    : tokenShareMax;
+}
+
+/** Returns the command that brings the remembered claims closer to their setting and to the budget, if needed. */
+export function forgetProposal(state: ReadableState, budgetBytes: number): Proposal | undefined {
+  const { version, settings, remembered, barriers } = state;
+  if (version < forgetClaimsVersion || settings === undefined) return undefined;
+  if (remembered.weight > settings.rememberedClaims) return { kind: "forget-claims", count: 0 };
+  const { numberedBytes, numberedSize } = remembered;
+  const bytesMax = Math.max(
+    budgetBytes - liveBytes(state) - keptBytes(state),
+    reclaimableShareMin * budgetBytes,
+  );
+  if (numberedBytes <= bytesMax) return undefined;
+  // Frees a little more than needed, so that not every tick costs an entry.
+  const wanted = Math.ceil(numberedSize * (1 - (0.95 * bytesMax) / numberedBytes));
+  // A claim with a barrier stays. An entry that forgot nothing would be proposed again and again.
+  const count = Math.min(wanted, numberedSize - barriers.size);
+  return count > 0 ? { kind: "forget-claims", count } : undefined;
 }
 
 /** Returns the string length that a proposal may add. A retry adds none, and neither does a Redis key's renewal. */

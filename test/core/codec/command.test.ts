@@ -54,6 +54,7 @@ const command: fc.Arbitrary<Command> = fc.oneof(
     firstFence: number,
     settings: fc.constant(defaultSettings),
   }),
+  fc.record({ kind: fc.constant("forget-claims" as const), wallMs, count: fc.nat() }),
   fc.record({ kind: fc.constant("advance-time" as const), wallMs }),
   fc.record({ kind: fc.constant("raise-version" as const), wallMs, version: fc.integer({ min: 2 }) }),
   fc.record({

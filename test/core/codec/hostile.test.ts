@@ -77,6 +77,7 @@ const commands: readonly Command[] = [
   },
   { kind: "remove-job", wallMs, name: "deploy" },
   { kind: "end-hand-back", wallMs, name: "deploy", fence: 7, note: "why" },
+  { kind: "forget-claims", wallMs, count: 3 },
   { kind: "cancel", wallMs, claimId: "c_1", fence: 2 ** 40 },
   { kind: "set-semaphore", wallMs, name: "pool", capacity: 9 },
   { kind: "delete-semaphore", wallMs, name: "pool" },

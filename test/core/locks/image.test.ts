@@ -319,7 +319,7 @@ it("a restored state knows that a job's attempt is a step", () => {
     isStep: true,
   });
 
-  const restored = restore(imageOf(bench.state), jobsVersion);
+  const restored = restore(imageOf(bench.state), bench.state.version);
 
   expect(restored.jobs.get("a")?.running?.isStep).toBe(true);
   expect(stateHash(restored)).toBe(stateHash(bench.state));

@@ -37,6 +37,19 @@ it.each<[string, (b: Bench, i: number) => unknown]>([
   ["waiters", (b, i) => acquire(b, { lock: `l${i >> 1}`, waitMs: 60_000, owner: unique() })],
   ["barriers", (b) => b.release("s", acquire(b, { minHoldMs: 1_000 }))],
   ["remembered claims", (b) => b.release("s", acquire(b, { owner: unique() }))],
+  ["remembered claims with equal terms", (b) => b.release("s", acquire(b))],
+  ["remembered claims with long names", (b) => b.release("s", acquire(b, { lock: unique(250) }))],
+  ["remembered rejections", (b) => acquire(b, { lock: "busy", owner: unique() })],
+  ["remembered equal rejections", (b) => acquire(b, { lock: "busy" })],
+  ["remembered early releases", (b) => b.release("s", unique())],
+  [
+    "Redis keys",
+    (b) =>
+      b.do({
+        kind: "change-keys",
+        keys: [{ name: unique(), seen: 0, fate: "new", value: [["value", unique()]], leaseMs: 60_000 }],
+      }),
+  ],
   ["sessions", (b) => b.open(unique())],
   ["sessions with metadata", (b) => openWithMetadata(b)],
   ["ended sessions", (b) => b.close(openWithMetadata(b))],

@@ -11,6 +11,7 @@ import { type Claim, isKey, realmOf } from "../../../src/core/locks/records.ts";
 import { stateHash } from "../../../src/core/locks/snapshot/hash.ts";
 import {
   acksVersion,
+  forgetClaimsVersion,
   jobsVersion,
   killGoneVersion,
   latestVersion,
@@ -99,6 +100,8 @@ export class RandomLog {
     if (version >= notesVersion && chance(0.15)) return this.#writeNote();
     if (version >= jobsVersion && chance(0.25)) return this.#jobCommand();
     if (version >= revokeByFenceVersion && chance(0.06)) return this.#commandByFence();
+    if (version >= forgetClaimsVersion && chance(0.05))
+      return { kind: "forget-claims", count: between(0, 3) };
     if (what < 50) return { kind: "release", ...this.#pickClaim() };
     if (what < 54) return { kind: "shrink", ...this.#pickClaim(), permits: between(1, 2) };
     if (what < 59) {

@@ -1028,7 +1028,7 @@ describe("driver limits", () => {
     const claims = Array.from({ length: 10 }, (_, i) => fixture.acquire("s", `c${i}`, 60_000));
     fixture.settle();
 
-    expect(claims.filter(({ reply }) => reply?.kind === "applied")).toHaveLength(4);
+    expect(claims.filter(({ reply }) => reply?.kind === "applied")).toHaveLength(8);
   });
 
   it("a full log rejects new claims and sessions but accepts releases, keepalives and time entries", () => {

@@ -29,6 +29,7 @@ interface DriverFixtureOptions extends Partial<NodeLimits> {
   /** The log on disk at startup. All entries are from one term. */
   readonly entries?: readonly Entry[];
   readonly isStreamed?: boolean;
+  readonly startLogBytes?: number;
   readonly snapshotFiles?: SnapshotFiles;
   readonly snapshotMaker?: SnapshotMaker;
   /** The initial state, if it is not empty. */
@@ -76,8 +77,10 @@ export class DriverFixture {
     initialMembers = [self],
     settings = {},
     knownVersion = 1,
+    startLogBytes = 0,
     ...limits
   }: DriverFixtureOptions = {}) {
+    this.logBytes = startLogBytes;
     const bytes = (): number => this.logBytes;
     const headers = new EntryList();
     for (const entry of isStreamed ? (entries ?? []) : []) {

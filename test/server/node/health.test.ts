@@ -242,6 +242,25 @@ describe("a serving leader", () => {
     expect(lead(fixture)).toEqual(["leader-unfit", "leader-slow"]);
   });
 
+  it.each([
+    ["steps aside", 12, ["leader-unfit"]],
+    ["stays during an upgrade", 11, []],
+  ])("%s if its memory is full", (_, version, events) => {
+    const fixture = new DriverFixture({ ...three, stateBytes: 1_000, knownVersion: 12 }).winElection();
+    fixture.open("s");
+    fixture.propose({ kind: "raise-version", version });
+
+    expect(lead(fixture)).toEqual(events);
+    expect(fixture.node.status().problems).toEqual(["memory-full"]);
+  });
+
+  it("does not step aside for its clock", () => {
+    const fixture = new DriverFixture(three).winElection();
+    fixture.problems = ["clock-offset"];
+
+    expect(lead(fixture)).toEqual([]);
+  });
+
   it("does not step aside for being behind", () => {
     const fixture = new DriverFixture(three).winElection();
     fixture.peers = [{ ...peerOf("n2"), revision: 5_000 }];

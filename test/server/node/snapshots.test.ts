@@ -684,6 +684,22 @@ describe("the snapshot manager", () => {
     expect(orders).toEqual([false, false, false, ...Array.from({ length: 16 }, () => true), false]);
   });
 
+  it("takes a snapshot at normal priority if a caller waits for it", () => {
+    const orders: (boolean | undefined)[] = [];
+    const member = new Member(4_000, {
+      make: ({ isLate }) => void orders.push(isLate),
+      close: async () => undefined,
+    });
+    member.apply(1);
+
+    member.snapshots.makeNow(
+      () => boundaryAt(1),
+      () => undefined,
+    );
+
+    expect(orders).toEqual([true]);
+  });
+
   it("keeps a snapshot until a backup has stopped reading it for a while", () => {
     const member = new Member(4_000);
     for (const index of [50, 100, 150]) member.disk.make(0, index);
@@ -990,10 +1006,10 @@ describe("a snapshot transfer", () => {
 
 describe("a node", () => {
   /** Applies `count` entries that leave the state small, unless the session has a long label. */
-  function run(count: number, label = "") {
+  function run(count: number, label = "", startLogBytes = 0) {
     const disk = new Disk();
     const limits = { smallStateWeight: 2, interimSnapshotBytes: 1_000, snapshotEveryBytes: 8_000 };
-    const fixture = new DriverFixture({ snapshotFiles: disk.open(), ...limits }).lead();
+    const fixture = new DriverFixture({ snapshotFiles: disk.open(), startLogBytes, ...limits }).lead();
     const session = { sessionId: "s", sessionRef: "0".repeat(16), ttlMs: 60_000, lockDelayMs: 0 };
     fixture.propose({ kind: "open-session", ...session, label, metadata: [["key", label]] });
     for (let i = 0; i < count; i++) {
@@ -1016,6 +1032,14 @@ describe("a node", () => {
       );
     expect(keptBy(small) / keptBy(large)).toBeGreaterThan(0.8);
     expect(keptBy(small) / keptBy(large)).toBeLessThan(1.25);
+  });
+
+  it("counts its first interim snapshot as a regular one if it starts with a long log", () => {
+    const firstCompaction = (startLogBytes: number) =>
+      run(1_000, "", startLogBytes).compactions.findIndex(({ boundary }) => boundary > 0);
+
+    expect(firstCompaction(16_000)).toBeGreaterThan(0);
+    expect(firstCompaction(16_000)).toBeLessThan(firstCompaction(15_000));
   });
 
   it("stops instead of compacting its log if a snapshot from memory cannot be loaded", () => {

@@ -103,16 +103,24 @@ describe("a member that cannot dial its peer", () => {
   });
 });
 
-it("issuer keys are sent only to a peer with protocol minor version 2", () => {
+it("a message is sent only to a peer whose protocol minor version includes it", () => {
   const messages: PeerMessage[] = [
     { kind: "health", problems: [] },
     { kind: "keys-request", issuer: "i", isUrgent: false },
     { kind: "keys", issuer: "i", json: new Uint8Array(0) },
+    { kind: "clock", wallMs: 1 },
   ];
 
-  const sent = [0, 1, 2].map((minor) => messages.flatMap((one) => forMinorVersion(minor, one)?.kind ?? []));
+  const sent = [0, 1, 2, 3].map((minor) =>
+    messages.flatMap((one) => forMinorVersion(minor, one)?.kind ?? []),
+  );
 
-  expect(sent).toEqual([[], ["health"], ["health", "keys-request", "keys"]]);
+  expect(sent).toEqual([
+    [],
+    ["health"],
+    ["health", "keys-request", "keys"],
+    messages.map(({ kind }) => kind),
+  ]);
 });
 
 describe("a peer with protocol minor version 0", () => {

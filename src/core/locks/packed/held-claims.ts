@@ -3,10 +3,12 @@
  * deadline of its own. In a large cluster, nearly all claims are of this kind. A row stores both the claim
  * and its lock. `table.ts` decides which holds to pack.
  */
+
 import { assert } from "../../../base/assert.ts";
 import { type Scan, scanEach, stepItems } from "../../../base/scan.ts";
 import { TopK } from "../../../base/top-k.ts";
 import type { LockRequest } from "../commands.ts";
+import { consumerOf } from "../memory-usage.ts";
 import {
   type Claim,
   type ClaimSelector,
@@ -33,6 +35,7 @@ export class HeldClaims extends ClaimRows implements IdleHolds {
   readonly byName: KeyIndex;
   /** For each running scan, the names of the holds that got a new position since it started. */
   readonly #moved = new Set<string[]>();
+  readonly #sizes = new Map<string, number>();
 
   constructor(listOf: (session: Session) => RowListEnds) {
     super(columns, listOf);
@@ -64,6 +67,7 @@ export class HeldClaims extends ClaimRows implements IdleHolds {
       claim: claim.id,
     });
     for (const names of this.#moved) names.push(name);
+    this.#count(session, 1);
     return true;
   }
 
@@ -71,7 +75,19 @@ export class HeldClaims extends ClaimRows implements IdleHolds {
     // The last row takes the position of the removed one.
     for (const names of this.#moved) names.push(this.byName.keyAt(this.size));
     this.byName.remove(position);
+    this.#count(this.rows.record(position).session, -1);
     return super.remove(position);
+  }
+
+  sizeOf(consumer: string): number {
+    return this.#sizes.get(consumer) ?? 0;
+  }
+
+  #count(session: Session, delta: 1 | -1): void {
+    const consumer = consumerOf(session);
+    const size = this.sizeOf(consumer) + delta;
+    if (size === 0) this.#sizes.delete(consumer);
+    else this.#sizes.set(consumer, size);
   }
 
   holdAt(position: number): PackedHold {

@@ -3,6 +3,7 @@
 import type { Caller } from "../../../api/access.ts";
 import type { HistoryReader } from "../../history/contract.ts";
 import type { HoldfastNode } from "../../node/contract.ts";
+import type { ReportedBudgets } from "../../node/memory-report.ts";
 import type { GateOptions } from "../listener/authenticate.ts";
 import type { OnLimit } from "../listener/limits.ts";
 import type { OtherProtocol } from "../listener/listener.ts";
@@ -91,6 +92,8 @@ export interface HttpServerOptions extends GateOptions {
   readonly connections: number;
   /** Memory budget for all notes, enforced while this node is the leader. Default: unlimited. */
   readonly noteBytesMax?: number;
+  /** Shown in the cluster status. */
+  readonly memoryBudgets?: ReportedBudgets;
   /** The limit on monitored jobs, enforced while this node is the leader. Default: 1,000. */
   readonly jobsMax?: number;
   /** The cluster's name, for `GET /v1/cluster`. */

@@ -417,9 +417,10 @@ function quotaRemedyOf(limit: string): string {
 
 const overloadMessages = {
   queue: "This node's request queue is full. Back off and retry.",
-  notes: "The memory limit for labels and metadata has been reached. Use shorter values, or release claims.",
+  notes:
+    "The memory limit for labels and metadata has been reached, or your access token's share of it. Use shorter values, or release claims.",
   claims:
-    "The memory limit for sessions and claims has been reached. Release some claims, or give the nodes more memory.",
+    "The memory limit for sessions and claims has been reached, or your access token's share of it. Release some claims, or give the nodes more memory. `holdfast cluster status` shows the largest consumers.",
   "log-full":
     "This node's log has reached its size limit; locks can still be released. Retry after the next snapshot, or ask an operator to raise node.logBytes.",
 } as const;

@@ -10,6 +10,7 @@ import { describeProblem, type MemberProblem, memberProblems } from "../../../..
 import { countSessions } from "../../../../core/locks/records.ts";
 import { firstToExpire } from "../../../certs/folder.ts";
 import type { FetchStatus, NodeStatus, View } from "../../../node/contract.ts";
+import { memoryReportOf } from "../../../node/memory-report.ts";
 import { fairnessKeyOf } from "../../listener/fair-share.ts";
 import type { HttpServerOptions } from "../contract.ts";
 import type { Exchange } from "../exchange.ts";
@@ -63,6 +64,7 @@ function clusterView(
     clusterTimeMs,
     revision,
     ...(state.settings === undefined ? undefined : { settings: { ...state.settings } }),
+    ...(options.memoryBudgets && { memory: memoryReportOf(state, options.memoryBudgets) }),
     counts: {
       sessions: countSessions(state),
       claimsHeld: state.heldCount,

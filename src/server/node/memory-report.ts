@@ -1,0 +1,59 @@
+/** Describes the memory budget and its use, for the log, the metrics and `GET /v1/cluster`. */
+import type { ClusterView } from "../../api/types.ts";
+import type { Logger } from "../../base/logger.ts";
+import { formatMebibytes } from "../../base/mebibytes.ts";
+import { TopK } from "../../base/top-k.ts";
+import {
+  bytesByKind,
+  consumerBytes,
+  redisConsumer,
+  tokenlessConsumer,
+} from "../../core/locks/memory-usage.ts";
+import { type ReadableState, tokenNameIn } from "../../core/locks/records.ts";
+import { type StateLimits, usedBytes } from "./state-budget.ts";
+
+export type MemoryReport = NonNullable<ClusterView["memory"]>;
+
+export type ReportedBudgets = StateLimits & Pick<MemoryReport, "source" | "totalBytes">;
+
+const consumersMax = 5;
+/** Below this, two Node.js processes may not fit, however small the state is. */
+const totalBytesMin = 256 << 20;
+
+export function memoryReportOf(state: ReadableState, budgets: ReportedBudgets): MemoryReport {
+  return {
+    source: budgets.source,
+    totalBytes: budgets.totalBytes,
+    usedBytes: Math.ceil(usedBytes(state, budgets.stateBytes)),
+    usedBytesMax: budgets.stateBytes,
+    kinds: bytesByKind(state),
+    consumers: largestConsumers(state),
+    textLength: state.textLength,
+    textLengthMax: budgets.textLength,
+    rememberedClaims: state.remembered.weight,
+  };
+}
+
+function largestConsumers(state: ReadableState): MemoryReport["consumers"] {
+  // A deleted token and its successor of the same name are listed as one.
+  const byName = new Map<string, number>();
+  for (const consumer of state.consumers.keys()) {
+    const name =
+      consumer === redisConsumer || consumer === tokenlessConsumer ? consumer : tokenNameIn(consumer);
+    byName.set(name, (byName.get(name) ?? 0) + consumerBytes(state, consumer));
+  }
+  const largest = new TopK<MemoryReport["consumers"][number]>(consumersMax);
+  for (const [name, bytes] of byName) largest.add(-bytes, { name, bytes });
+  return largest.items();
+}
+
+export function logMemory(log: Logger, report: MemoryReport): void {
+  const { totalBytes, source, kinds, consumers } = report;
+  const [used, max, total] = [report.usedBytes, report.usedBytesMax, totalBytes].map(formatMebibytes);
+  const text = `the state uses ${used} of ${max}; the node may use ${total}`;
+  log("info", "memory", { text, source, ...(report.usedBytes > 0 && { kinds, consumers }) });
+  if (totalBytes >= totalBytesMin) return;
+  log("warn", "warning", {
+    text: `snapshots may not fit into ${total}: give the node at least ${formatMebibytes(totalBytesMin)}`,
+  });
+}

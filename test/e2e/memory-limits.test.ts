@@ -1,0 +1,75 @@
+/** Fills each memory limit, reads the operator's signal, and applies the remedy of "When memory fills" in sizing.md. */
+import { expect, it, onTestFinished } from "vitest";
+import { Cluster, holdfast } from "../support/cluster.ts";
+import { openSession, overloadOf } from "../support/plain-api.ts";
+
+const withMemory = (mebibytes: number) => ({
+  environment: { HOLDFAST_NODE_MEMORY_BYTES: String(mebibytes * 2 ** 20) },
+});
+
+async function start(mebibytes: number, nodeOptions = "") {
+  const cluster = await Cluster.create({ size: 1 });
+  onTestFinished(() => cluster.destroy());
+  const node = cluster.node("n1");
+  node.start({ environment: { ...withMemory(mebibytes).environment, NODE_OPTIONS: nodeOptions } });
+  await cluster.ready(node);
+  const cli = async (line: string) => {
+    const { code, stdout, stderr } = await holdfast(line.split(" "), cluster.urls);
+    expect(code, stderr).toBe(0);
+    return stdout;
+  };
+  const metrics = async () => (await fetch(`${node.url}/metrics`)).text();
+  return { cluster, node, cli, metrics, session: await openSession(node.url) };
+}
+
+/** Repeats a batch until it gets a 503, and returns the reason. */
+async function fill(batch: () => Promise<Parameters<typeof overloadOf>[0]>): Promise<string | undefined> {
+  let reason: string | undefined;
+  for (let i = 0; i < 200 && reason === undefined; i++) reason = overloadOf(await batch());
+  return reason;
+}
+
+it("a node whose memory budget is full accepts work again with more memory", async () => {
+  const { cluster, node, cli, session } = await start(64);
+  expect(node.stderr).toContain("memory source=node.memoryBytes the state uses 0 MiB of 5.33 MiB");
+  expect(node.stderr).toContain("snapshots may not fit into 64 MiB");
+  expect(await fill(() => session.acquire(250))).toBe("claims");
+  expect(await cli("cluster status")).toMatch(/of 5.33 MiB \(100%\).*up, memory-full/s);
+
+  await node.stop();
+  node.start(withMemory(512));
+  await cluster.ready(node);
+
+  await cli("run job -- true");
+  expect(await cli("cluster status")).not.toContain("memory-full");
+});
+
+it("a node that is full of ended claims accepts work again once rememberedClaims is lowered", async () => {
+  const { cli, session, metrics } = await start(64);
+  await cli("cluster settings set rememberedClaimsPerSession 5000");
+  for (let i = 0; i < 12; i++)
+    await session.acquire(250, (id) => ({ lock: "busy", claimId: `${id}x`, owner: id }));
+  expect(await fill(() => session.acquire(250))).toBe("claims");
+  expect(await cli("cluster status")).toMatch(
+    /ended-claims [12]\.\d+ MiB.*2999 claims remembered.*memory-full/s,
+  );
+
+  await cli("cluster settings set rememberedClaims 500");
+
+  await expect.poll(metrics).toContain("holdfast_remembered_claims 500\n");
+  await cli("run job -- true");
+});
+
+it("a node that is full of metadata accepts more once the session that holds it is killed", async () => {
+  const { node, cli, session } = await start(1_024, "--max-old-space-size=128 --max-semi-space-size=4");
+  const wordy = () => ({ metadata: { text: "x".repeat(4_000) } });
+  expect(await fill(() => session.acquire(50, wordy))).toBe("notes");
+  const status = await cli("cluster status");
+  const [, length, max] = /(\d+) of (\d+) characters/.exec(status) ?? [];
+  expect(Number(length) / Number(max)).toBeCloseTo(1);
+  expect(status).toMatch(/limited by heap.*memory-full/s);
+
+  await cli(`session kill ${session.sessionRef} --reason leak --holder-is-gone`);
+
+  expect(await (await openSession(node.url)).acquire(1, wordy)).toMatchObject([{ body: { state: "held" } }]);
+});
