@@ -94,6 +94,7 @@ export interface MemberOptions {
   readonly isOverloaded?: boolean;
   readonly logBytes: number;
   readonly logCacheBytes: number;
+  readonly stateBytes: number;
   readonly snapshotEveryBytes: number;
   readonly snapshotPartBytes: number;
   /** Returns the newest lock machine version supported by a process that starts now. */
@@ -254,6 +255,7 @@ export class SimMember {
         ...(this.#o.isOverloaded && { queuedProposals: 4 }),
         defersWaiters: true,
         logBytes: this.#o.logBytes,
+        stateBytes: this.#o.stateBytes,
         logCacheBytes: this.#o.logCacheBytes,
         snapshotEveryBytes: this.#o.snapshotEveryBytes,
         // Members may differ in how they make snapshots, but must write the same bytes.

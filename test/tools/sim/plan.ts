@@ -94,6 +94,8 @@ export interface Plan {
   readonly logBytes: number;
   /** Applied entries beyond this many bytes are evicted from memory. */
   readonly logCacheBytes: number;
+  /** Each member's memory budget. Unlimited by default. */
+  readonly stateBytes?: number;
   /** The whole state is hashed and checked once per this many entries. */
   readonly wholeEvery: number;
   /**
@@ -399,6 +401,23 @@ export const overloadedPlan: Partial<Plan> = {
   snapshotEveryBytes: 1 << 28,
 };
 
+/** Overrides for a plan in which ended claims exceed the memory budget while their duplicates are in flight. */
+export const memoryPressurePlan: Partial<Plan> = {
+  stateBytes: 60_000,
+  strays: 0.3,
+  // Raises the limit per session, so that it is pressure that forgets claims.
+  ownIds: true,
+  clients: 3,
+  threads: 2,
+  thinkMs: 200,
+  holdMs: 10,
+  faultyMs: 9_000,
+  programs: 0,
+  pipelines: 0,
+  jobRunners: 0,
+  isOverloaded: false,
+};
+
 /** `overloadedPlan`, for any seed. */
 export const overloadedMutantPlan: Partial<Plan> = {
   ...calmPlan(createPrng(1, "plan")),
@@ -417,8 +436,8 @@ export function isCalm(plan: Plan): boolean {
 /** Returns true if nothing but a sickness can depose a healthy leader. */
 export function isOtherwiseCalm(plan: Plan): boolean {
   const { joiners, isUpgraded, loss, delayMax, diskMaxMs, staysBroken, faults } = plan;
-  // An upgrade restarts members.
-  const isUndisturbed = joiners === 0 && !isUpgraded && !staysBroken;
+  // An upgrade restarts members, and a leader that is short of memory steps aside.
+  const isUndisturbed = joiners === 0 && !isUpgraded && !staysBroken && plan.stateBytes === undefined;
   return (
     isUndisturbed &&
     loss === 0 &&

@@ -4,7 +4,9 @@
  * shares only the record types and the state hash with the code under test. Checks that need only the
  * clients' view are in `test/tools/check`.
  */
+
 import { createHasher } from "../../../src/base/hash.ts";
+import { decodeCommand } from "../../../src/core/codec/command.ts";
 import type { PeerMessage } from "../../../src/core/codec/message.ts";
 import type { ResourceRequest } from "../../../src/core/locks/commands.ts";
 import { checkLockState } from "../../../src/core/locks/invariants.ts";
@@ -428,12 +430,22 @@ export class Recorder {
     );
     this.count(`outcome ${outcome.kind}`);
     this.#recordConfiguration(entry);
+    this.#countForgetting(entry, outcome);
     if (outcome.kind === "session-closed" || outcome.kind === "session-ended")
       this.#noteClosed(outcome, entry.index);
     if (outcome.kind === "hand-back-ended") this.#noteVouched(outcome.fence);
     if (isWhole) this.#checkWhole(state);
     this.#checkFrontier(state, entry.index);
     this.#o.onFirstApply(state, entry, outcome);
+  }
+
+  #countForgetting({ kind, data }: Entry, outcome: Outcome): void {
+    const isForgotten = outcome.kind === "claim-conflict" && outcome.forgotten;
+    if (kind !== "command" || !(isForgotten || outcome.kind === "done")) return;
+    const command = decodeCommand(data);
+    if (command.kind === "forget-claims") this.count("claims forgotten under pressure");
+    if (command.kind === "acquire" && this.#finished.has(command.claimId))
+      this.count("duplicate of a forgotten claim");
   }
 
   /** The revision at which each named holder's session was last closed. */

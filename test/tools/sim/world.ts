@@ -243,6 +243,7 @@ export class World implements FaultWorld {
           wallOffsetMs: random.between(-86_400_000, 86_400_000),
           isOverloaded: this.plan.isOverloaded,
           logBytes: this.plan.logBytes,
+          stateBytes: this.plan.stateBytes ?? Infinity,
           logCacheBytes: this.plan.logCacheBytes,
           snapshotEveryBytes: this.plan.snapshotEveryBytes,
           snapshotPartBytes: this.plan.snapshotPartBytes,
@@ -597,7 +598,7 @@ export class World implements FaultWorld {
       capacities: new Map(numbered("pool", pools).map((name) => [name, capacity])),
       drift: this.#driftBound,
       lockDelayMs,
-      remembered: this.plan.ownIds ? ownIdsRemembered : 2,
+      remembered: this.plan.stateBytes !== undefined ? 0 : this.plan.ownIds ? ownIdsRemembered : 2,
       keys: this.recorder.keys,
     });
   }
