@@ -6,15 +6,12 @@ import { find } from "./programs.ts";
 
 const promtool = find("promtool");
 
-it.skipIf(promtool === undefined)(
-  "HoldfastBackupOverdue fires only while a running cluster lacks a backup",
-  () => {
-    const cases = fileURLToPath(new URL("./alerts.test.yaml", import.meta.url));
+it.skipIf(promtool === undefined)("the alerts fire and clear as the rule tests expect", () => {
+  const cases = fileURLToPath(new URL("./alerts.test.yaml", import.meta.url));
 
-    const { status, stdout, stderr } = spawnSync(promtool as string, ["test", "rules", cases], {
-      encoding: "utf8",
-    });
+  const { status, stdout, stderr } = spawnSync(promtool as string, ["test", "rules", cases], {
+    encoding: "utf8",
+  });
 
-    expect([status, stdout], stderr).toEqual([0, expect.stringContaining("SUCCESS")]);
-  },
-);
+  expect([status, stdout], stderr).toEqual([0, expect.stringContaining("SUCCESS")]);
+});

@@ -77,3 +77,26 @@ tests:
             exp_annotations:
               summary: "n1: its member certificate expires in 3h 0m 0s."
               runbook: docs/operations/security.md#renew-certificates
+  - name: each rejection counts once, over HTTP, over Redis and on a 0.5.0 node
+    interval: 1m
+    input_series:
+      # One per second over HTTP, which both metrics count.
+      - series: holdfast_http_problems_total{job="prod", instance="n1", code="quota"}
+        values: 0+60x15
+      - series: holdfast_limit_rejections_total{job="prod", instance="n1", code="quota", limit="sessions"}
+        values: 0+60x15
+      # Two per second over Redis.
+      - series: holdfast_limit_rejections_total{job="prod", instance="n1", code="quota", limit="claims"}
+        values: 0+120x15
+      # Four per second on a 0.5.0 node.
+      - series: holdfast_http_problems_total{job="prod", instance="n2", code="quota"}
+        values: 0+240x15
+    alert_rule_test:
+      - alertname: HoldfastRefusesForLimits
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: { job: prod, code: quota, severity: warning }
+            exp_annotations:
+              summary: "prod: 7 requests per second are rejected with quota."
+              runbook: docs/reference/limits.md#signals-and-remedies
+      - { alertname: HoldfastRefusesForLimits, eval_time: 25m, exp_alerts: [] }

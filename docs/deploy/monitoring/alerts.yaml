@@ -119,7 +119,12 @@ groups:
           summary: "{{ $labels.job }}: {{ $value | humanizePercentage }} of the memory budget is in use. New claims may soon be rejected."
           runbook: docs/operations/sizing.md#when-memory-fills
       - alert: HoldfastRefusesForLimits
-        expr: sum by (job, code) (rate(holdfast_http_problems_total{code=~"quota|overloaded"}[5m])) > 1
+        # Nodes older than 0.6.0 have only the second metric, which omits Redis rejections.
+        expr: >-
+          sum by (job, code) (
+            rate(holdfast_limit_rejections_total[5m])
+            or ignoring (limit) rate(holdfast_http_problems_total{code=~"quota|overloaded"}[5m])
+          ) > 1
         for: 5m
         labels: { severity: warning }
         annotations:
