@@ -17,6 +17,9 @@ export type MemoryReport = NonNullable<ClusterView["memory"]>;
 export type ReportedBudgets = StateLimits & Pick<MemoryReport, "source" | "totalBytes">;
 
 const consumersMax = 5;
+const uncachedConsumersMax = 100;
+const rankingAgeMsMax = 2_000;
+const rankings = new WeakMap<ReadableState, Pick<MemoryReport, "consumers"> & { readonly atMs: number }>();
 /** Below this, two Node.js processes may not fit, however small the state is. */
 const totalBytesMin = 256 << 20;
 
@@ -27,11 +30,21 @@ export function memoryReportOf(state: ReadableState, budgets: ReportedBudgets): 
     usedBytes: Math.ceil(usedBytes(state, budgets.stateBytes)),
     usedBytesMax: budgets.stateBytes,
     kinds: bytesByKind(state),
-    consumers: largestConsumers(state),
+    consumers: recentLargestConsumers(state),
     textLength: state.textLength,
     textLengthMax: budgets.textLength,
     rememberedClaims: state.remembered.weight,
   };
+}
+
+/** Every client reads the cluster's status, and each may be a consumer. So a long ranking is reused for a while. */
+function recentLargestConsumers(state: ReadableState): MemoryReport["consumers"] {
+  if (state.consumers.size <= uncachedConsumersMax) return largestConsumers(state);
+  const last = rankings.get(state);
+  if (last !== undefined && state.now - last.atMs < rankingAgeMsMax) return last.consumers;
+  const consumers = largestConsumers(state);
+  rankings.set(state, { atMs: state.now, consumers });
+  return consumers;
 }
 
 function largestConsumers(state: ReadableState): MemoryReport["consumers"] {
