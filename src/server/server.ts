@@ -14,7 +14,7 @@ import { formatAddress } from "../base/host-port.ts";
 import { identityMember, rosterMembers } from "../base/identity.ts";
 import type { Logger } from "../base/logger.ts";
 import { createPrng } from "../base/prng.ts";
-import type { PeerMessage } from "../core/codec/message.ts";
+import type { ClockReading, PeerMessage } from "../core/codec/message.ts";
 import { NewerVersionError, newestVersion } from "../core/locks/machine.ts";
 import { countSessions } from "../core/locks/records.ts";
 import { grantedTtlMs } from "../core/locks/settings.ts";
@@ -22,6 +22,7 @@ import { addressOf, replicasOf } from "../core/raft/configuration.ts";
 import type { ConfigurationAt } from "../core/raft/types.ts";
 import { signSequencer } from "../fencing/signature.ts";
 import { AddressBook } from "./addresses.ts";
+import { firstToExpire } from "./certs/folder.ts";
 import type { CertificateReloader, PortTls } from "./certs/reloader.ts";
 import { loadCertificates } from "./certs/startup.ts";
 import { ClockOffsets, clockIntervalMs } from "./clock-offsets.ts";
@@ -50,6 +51,7 @@ import type { NodeDriver, NodeHost } from "./node/host.ts";
 import { logMemory, memoryReportOf } from "./node/memory-report.ts";
 import { entriesBeforeSnapshot } from "./node/snapshot-loader.ts";
 import { nodeLimitsOf, raftConfigOf } from "./node-options.ts";
+import { PeerExpiries } from "./peer-expiries.ts";
 import { redisOptions } from "./redis-options.ts";
 import { BackupError } from "./snapshots/backup-file.ts";
 import { StateLoader, type StateLoadResult } from "./state-loader.ts";
@@ -184,6 +186,7 @@ class RunningServer implements Server {
     wallMs: () => Date.now(),
     monotonicMs: () => performance.now(),
   });
+  readonly #peerExpiries = new PeerExpiries();
   #clockTimer: NodeJS.Timeout | undefined;
   readonly #certificates: CertificateReloader | undefined;
   /** The timer that checks for new certificates. */
@@ -330,14 +333,21 @@ class RunningServer implements Server {
   #handleMessage(from: string, message: PeerMessage): void {
     if (message.kind === "keys-request" || message.kind === "keys")
       this.#issuers.loaded?.handleMessage(from, message);
-    else if (message.kind === "clock") this.#clockOffsets.handleReading(from, message.wallMs);
+    else if (message.kind === "clock") this.#handleClock(from, message);
     else this.#driver?.message(from, message);
   }
 
+  #handleClock(from: string, { wallMs, certificateEndMs }: ClockReading): void {
+    this.#clockOffsets.handleReading(from, wallMs);
+    this.#peerExpiries.record(from, certificateEndMs);
+  }
+
   #sendClock(): void {
+    const certificateEndMs =
+      this.#certificates && firstToExpire(this.#certificates.current).expiresAt.getTime();
     for (const { member, connected } of this.#transport?.peers() ?? [])
       if (member !== undefined && connected)
-        this.#transport?.send(member, { kind: "clock", wallMs: Date.now() });
+        this.#transport?.send(member, { kind: "clock", wallMs: Date.now(), certificateEndMs });
   }
 
   #clientOptions(): HttpServerOptions {
@@ -471,7 +481,7 @@ class RunningServer implements Server {
       defer: (turn) => setImmediate(() => this.#guard(turn)),
       send: (to, message) => transport.send(to, message),
       probe: (member) => transport.probe(member),
-      peers: () => transport.peers(),
+      peers: () => transport.peers().map((peer) => this.#peerExpiries.apply(peer)),
       joiners: () => transport.joiners(),
       problems: () => [
         ...(this.#certificates?.problems() ?? []),

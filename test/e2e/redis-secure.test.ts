@@ -133,6 +133,15 @@ test("nodes proxy Redis clients even if the client-facing certificates are signe
 
   for (const node of [0, 1, 2])
     expect(await clientOf(node, token, company.certificate).set(`company/${node}`, "x")).toBe("OK");
+
+  // The http.crt files expire long before the certificates that members present to each other.
+  const endpoints = cluster.urls.join(",").replaceAll("http:", "https:");
+  const access = ["--ca", pathOf("company.crt"), "--token-file", pathOf("tls", "admin.token")];
+  const day = validity.to.toISOString().slice(0, 10);
+  await until(async () => {
+    const { stdout } = await run(["cluster", "status", "--endpoint", endpoints, ...access]);
+    return stdout.split("\n").filter((line) => line.includes(day)).length === 3;
+  });
 });
 
 test("a Redis client without TLS gets an error that suggests rediss://", async () => {

@@ -58,9 +58,11 @@ export interface HealthReport {
 const problemsMax = 32;
 
 /** The sender's wall clock, in Unix milliseconds (`clock-offsets.ts`). */
-interface ClockReading {
+export interface ClockReading {
   readonly kind: "clock";
   readonly wallMs: number;
+  /** When the first of its certificates expires. A handshake would not reveal its `http.crt`. */
+  readonly certificateEndMs: number | undefined;
 }
 
 /** Messages with which members share a JWT issuer's public keys (`identity/issuer.ts`). `issuer` is its URL. */
@@ -161,7 +163,7 @@ const shapes = {
   health: message("health", { problems: list(text(64)) }),
   "keys-request": message("keys-request", { issuer: issuerUrl, isUrgent: flag }),
   keys: message("keys", { issuer: issuerUrl, json: bytes }),
-  clock: message("clock", { wallMs: count }),
+  clock: message("clock", { wallMs: count, certificateEndMs: maybe(count) }),
 };
 
 const names = Object.keys(shapes) as (keyof typeof shapes)[];

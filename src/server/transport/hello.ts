@@ -23,7 +23,7 @@ export const protocolMax = 3;
 /**
  * Counts the compatible additions to the protocol. Each is used only toward a peer that supports it. Version
  * 1: messages in both directions of a connection, health reports, and the uncapped commit index. Version 2:
- * shared issuer keys. Version 3: wall clock readings.
+ * shared issuer keys. Version 3: wall clock readings and certificate expiry.
  */
 export const protocolMinor = 3;
 

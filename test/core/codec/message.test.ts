@@ -139,7 +139,9 @@ const messages: fc.Arbitrary<PeerMessage> = fc.oneof(
   fc
     .array(fc.constantFrom("behind", "later"), { maxLength: 4 })
     .map((problems): PeerMessage => ({ kind: "health", problems })),
-  fc.maxSafeNat().map((wallMs): PeerMessage => ({ kind: "clock", wallMs })),
+  fc
+    .tuple(fc.maxSafeNat(), fc.option(fc.maxSafeNat(), { nil: undefined }))
+    .map(([wallMs, certificateEndMs]): PeerMessage => ({ kind: "clock", wallMs, certificateEndMs })),
   fc
     .tuple(fc.string(), fc.boolean())
     .map(([issuer, isUrgent]): PeerMessage => ({ kind: "keys-request", issuer, isUrgent })),

@@ -108,7 +108,7 @@ it("a message is sent only to a peer whose protocol minor version includes it", 
     { kind: "health", problems: [] },
     { kind: "keys-request", issuer: "i", isUrgent: false },
     { kind: "keys", issuer: "i", json: new Uint8Array(0) },
-    { kind: "clock", wallMs: 1 },
+    { kind: "clock", wallMs: 1, certificateEndMs: undefined },
   ];
 
   const sent = [0, 1, 2, 3].map((minor) =>
