@@ -122,8 +122,8 @@ groups:
         # Nodes older than 0.6.0 have only the second metric, which omits Redis rejections.
         expr: >-
           sum by (job, code) (
-            rate(holdfast_limit_rejections_total[5m])
-            or ignoring (limit) rate(holdfast_http_problems_total{code=~"quota|overloaded"}[5m])
+            sum by (job, instance, code) (rate(holdfast_limit_rejections_total[5m]))
+            or sum by (job, instance, code) (rate(holdfast_http_problems_total{code=~"quota|overloaded"}[5m]))
           ) > 1
         for: 5m
         labels: { severity: warning }
