@@ -1,6 +1,8 @@
 /** What a restore reports about a large backup. `test/e2e/after-restore.test.ts` runs its commands. */
 import { expect, it } from "vitest";
 import { formatRestoreEffects, previewRestore } from "../../src/cli/backup/restore-effects.ts";
+import { stateHash } from "../../src/core/locks/snapshot/hash.ts";
+import { prepareRestore } from "../../src/core/locks/snapshot/restored.ts";
 import { Bench } from "../core/locks/bench.ts";
 
 it("a restore lists the locks that stay blocked longest, and counts the rest", () => {
@@ -13,4 +15,31 @@ it("a restore lists the locks that stay blocked longest, and counts the rest", (
   const lines = formatRestoreEffects(previewRestore(bench.state, 0));
 
   expect([lines[1], lines.at(-1)]).toEqual([expect.stringContaining("# prod: 1h"), "  # and 11 more"]);
+});
+
+it("the preview predicts a restore's hand-backs without performing it", () => {
+  const bench = new Bench();
+  const { state } = bench;
+  bench.checksEach = false;
+  bench.raiseVersion();
+  bench.open("worker", { ttlMs: 30_000 });
+  bench.open("freeze", { ttlMs: 50_000 });
+  for (let i = 0; i < 2_100; i++) bench.acquire("worker", `c${i}`, { lock: `item/${i}` });
+  bench.acquire("freeze", "ended", { lock: "ended", maxHoldMs: 1_000 });
+  bench.acquire("freeze", "delayed", { lock: "delayed", lockDelayMs: 60_000 });
+  bench.acquire("freeze", "kept", { lock: "kept", minHoldMs: 60_000 });
+  bench.acquire("freeze", "waiting", { lock: "item/0", waitMs: 60_000 });
+  bench.advance(2_000);
+  const before = stateHash(state);
+
+  const { count, items } = previewRestore(state, 0).blocked;
+
+  expect(stateHash(state)).toBe(before);
+  prepareRestore(state);
+  const actual = [...state.barriers.values()]
+    .filter(({ handBackUntil, delayUntil }) => handBackUntil > delayUntil)
+    .map(({ fence, handBackUntil }) => ({ fence, blockedMs: handBackUntil - state.now }))
+    .sort((a, b) => b.blockedMs - a.blockedMs || a.fence - b.fence);
+  expect([count, actual.length]).toEqual([2_101, 2_101]);
+  expect(items).toMatchObject(actual.slice(0, 1_000));
 });

@@ -3,9 +3,9 @@ import { present } from "../../base/assert.ts";
 import { compareStrings } from "../../base/order.ts";
 import { printable } from "../../base/printable.ts";
 import { shellQuote } from "../../base/shell-quote.ts";
+import { lockDelayOf, minHoldEnd } from "../../core/locks/endings.ts";
 import { overdueAtOf } from "../../core/locks/job-state.ts";
-import type { Barrier, LockState } from "../../core/locks/records.ts";
-import { prepareRestore } from "../../core/locks/snapshot/restored.ts";
+import { type Barrier, keysSessionId, type LockState } from "../../core/locks/records.ts";
 import { forceUnlockCommand } from "../force-unlock.ts";
 import { age } from "../messages.ts";
 
@@ -37,10 +37,11 @@ interface AffectedJob {
   readonly command: string;
 }
 
+type PredictedBarrier = Pick<Barrier, "fence" | "resources" | "session" | "delayUntil" | "handBackUntil">;
+
 const itemsMax = 1_000;
 const linesMax = 20;
 
-/** Restores `state` in place, exactly as the nodes will, so it must not be used afterward. */
 export function previewRestore(state: LockState, nowWallMs: number): RestoreEffects {
   const jobs = [...state.jobs.values()]
     .filter((job) => job.running !== undefined || overdueAtOf(job) < nowWallMs)
@@ -52,20 +53,41 @@ export function previewRestore(state: LockState, nowWallMs: number): RestoreEffe
         command: `holdfast run ${shellQuote(name)} -- true`,
       }),
     );
-  prepareRestore(state);
-  const barriers = [...state.barriers.values()]
-    .filter(({ handBackUntil, delayUntil }) => handBackUntil > Math.max(delayUntil, state.now))
-    .sort((a, b) => b.handBackUntil - a.handBackUntil || a.fence - b.fence);
-  return {
-    blocked: {
-      count: barriers.length,
-      items: barriers.slice(0, itemsMax).map((one) => blockedHoldOf(one, state.now)),
-    },
-    jobs: { count: jobs.length, items: jobs.slice(0, itemsMax) },
-  };
+  return { blocked: listBlocked(state), jobs: { count: jobs.length, items: jobs.slice(0, itemsMax) } };
 }
 
-function blockedHoldOf({ resources, fence, session, handBackUntil }: Barrier, nowMs: number): BlockedHold {
+function listBlocked(state: LockState): Listing<BlockedHold> {
+  const longest: BlockedHold[] = [];
+  const trim = (): void =>
+    void longest.sort((a, b) => b.blockedMs - a.blockedMs || a.fence - b.fence).splice(itemsMax);
+  let count = 0;
+  for (const barrier of barriersAfterRestore(state)) {
+    if (barrier.handBackUntil <= Math.max(barrier.delayUntil, state.now)) continue;
+    longest.push(blockedHoldOf(barrier, state.now));
+    if (++count % itemsMax === 0) trim();
+  }
+  trim();
+  return { count, items: longest };
+}
+
+/** Predicts the result of `prepareRestore`. Running it would unpack every hold, which multiplies the memory needed. */
+function* barriersAfterRestore(state: LockState): Generator<PredictedBarrier, void> {
+  yield* state.barriers.values();
+  for (const session of state.sessions.values()) {
+    if (session.id === keysSessionId) continue;
+    for (const claim of session.claims.some(Infinity)) {
+      const { grant, resources } = claim;
+      if (grant === undefined) continue;
+      const delayUntil = Math.max(state.now + lockDelayOf(state, claim), minHoldEnd(claim));
+      yield { fence: grant.fence, resources, session, delayUntil, handBackUntil: session.expiresAt };
+    }
+  }
+}
+
+function blockedHoldOf(
+  { resources, fence, session, handBackUntil }: PredictedBarrier,
+  nowMs: number,
+): BlockedHold {
   const names = resources.map(({ resource }) => resource.name);
   const command = forceUnlockCommand(present(names[0], "a hold's first resource"), fence, "restored");
   return { names, fence, label: session?.label, blockedMs: handBackUntil - nowMs, command };

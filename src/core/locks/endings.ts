@@ -65,11 +65,11 @@ const barrierAfter: Readonly<Record<ClaimEndReason, "nothing" | "delay" | "hand-
 // ---- due deadlines ----------------------------------------------------------------------------------------
 
 /** Returns the cluster time at which the claim's minimum hold time ends, or 0 if it has none. */
-function minHoldEnd({ grant, terms: { minHoldMs } }: Claim): number {
+export function minHoldEnd({ grant, terms: { minHoldMs } }: Claim): number {
   return grant === undefined || minHoldMs === undefined ? 0 : grant.at + minHoldMs;
 }
 
-function lockDelayOf({ settings }: LockState, { session, terms }: Claim): number {
+export function lockDelayOf({ settings }: LockState, { session, terms }: Claim): number {
   return terms.lockDelayMs ?? session.lockDelayMs ?? present(settings, "settings").lockDelayMs;
 }
 
