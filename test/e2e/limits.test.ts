@@ -24,6 +24,7 @@ const sessionId = "the-session-of-this-test";
 const smallMemory = { memoryBytes: 64 << 20, metadataBytes: 60_000 };
 const placeholders: Readonly<Record<string, string>> = {
   N: "100",
+  MS: "60000",
   NAME: "old",
   PREFIX: "item/",
   TOKEN: "app",
@@ -130,12 +131,27 @@ const scenarios: Readonly<Record<string, Scenario>> = {
     config: { metadataBytes: 10 },
     work: (node) => open(node, { metadata: { a: "x".repeat(50) } }),
   },
+  "invalid ttlMsMax": {
+    config: { defaultTtlMs: 30_000, ttlMsMax: 30_000 },
+    work: (node) => open(node, { ttlMs: 60_000 }),
+  },
+  "invalid waitMsMax": { config: { waitMsMax: 30_000 }, work: (node) => acquire(node, { waitMs: 60_000 }) },
+  "invalid lockDelayMsMax": {
+    config: { lockDelayMsMax: 30_000 },
+    work: (node) => acquire(node, { lockDelayMs: 60_000 }),
+  },
   "too-large bodyBytes": { config: { bodyBytes: 16_384, metadataBytes: 60_000 }, work: writeNote },
   "too-large batchBytes": {
     config: { bodyBytes: 16_384, batchBytes: 16_384 },
     work: (node) =>
       node.send("POST /v1/batch", { operations: Array(250).fill({ op: "get", claimId: "x".repeat(64) }) }),
   },
+};
+
+/** The limits of which one access token may use half. */
+const halves: Readonly<Record<string, Scenario>> = {
+  "quota jobs": { config: { jobs: 2 }, fill: (node) => startJob(node, { lock: "old" }), work: startJob },
+  "quota noteBytes": present(scenarios["quota noteBytes"], "the scenario for notes"),
 };
 
 /** The limits that recover when the clients stop. */
@@ -182,28 +198,35 @@ async function expectSignal(node: LimitedNode, code: string, limit: string): Pro
   await until(async () => (await node.metrics()).includes(series));
 }
 
-describe.each(rows.filter(({ remedies }) => remedies.length > 0))(
-  "at $key",
-  ({ key, code, limit, remedies }) => {
-    it.each(remedies)("work resumes after %s", async (remedy) => {
-      const { config = {}, fill, refill, work } = present(scenarios[key], `a scenario for ${key}`);
-      const node = await LimitedNode.start(config);
-      await fill?.(node);
-      const rejection = await work(node);
-      expect(rejection).toMatchObject({ code });
-      expect(remedies).toEqual(expect.arrayContaining([...spansIn(String(rejection["detail"]))]));
-      await expectSignal(node, code, limit);
+describe.each([
+  ...rows.filter(({ remedies }) => remedies.length > 0).map((row) => ({ ...row, share: "all" })),
+  ...rows.filter(({ key }) => key in halves).map((row) => ({ ...row, share: "half" })),
+])("at $share of $key", ({ key, code, limit, remedies, share }) => {
+  it.each(remedies)("work resumes after %s", async (remedy) => {
+    const {
+      config = {},
+      fill,
+      refill,
+      work,
+    } = present((share === "half" ? halves : scenarios)[key], `a scenario for ${key}`);
+    const node = await LimitedNode.start(config);
+    if (share === "half") await node.becomeApp();
+    await fill?.(node);
+    const rejection = await work(node);
+    expect(rejection).toMatchObject({ code });
+    if (share === "half") expect(rejection["detail"]).toMatch(/\bapp\b/);
+    expect(remedies).toEqual(expect.arrayContaining([...spansIn(String(rejection["detail"]))]));
+    await expectSignal(node, code, limit);
 
-      if (remedy.startsWith("node.")) {
-        const name = remedy.slice("node.".length);
-        await node.restart({ [name]: 64 * present(config[name], name) });
-        await refill?.(node);
-      } else await node.cli(remedy.replace(/\b[A-Z]+\b/g, (word) => present(placeholders[word], word)));
+    if (remedy.startsWith("node.")) {
+      const name = remedy.slice("node.".length);
+      await node.restart({ [name]: 64 * present(config[name], name) });
+      await refill?.(node);
+    } else await node.cli(remedy.replace(/\b[A-Z]+\b/g, (word) => present(placeholders[word], word)));
 
-      expect(await work(node)).not.toHaveProperty("code");
-    });
-  },
-);
+    expect(await work(node)).not.toHaveProperty("code");
+  });
+});
 
 it.each(rows.filter(({ key }) => key in floods))(
   "at $key, work resumes when the flood stops",
@@ -218,6 +241,18 @@ it.each(rows.filter(({ key }) => key in floods))(
     await until(async () => !("code" in (await work(node))));
   },
 );
+
+it("failover polls resume when other watchers stop", async () => {
+  const node = await LimitedNode.start({ connections: 100 });
+  const poll = "GET /v1/cluster?afterTerm=1000&pollMs=";
+  await node.flood(50, `${poll}25000`);
+  expect(await node.send(`${poll}1`)).toMatchObject({ code: "overloaded", max: 10 });
+  await expectSignal(node, "overloaded", "watchers");
+
+  node.disconnect();
+
+  await until(async () => !("code" in (await node.send(`${poll}1`))));
+});
 
 it("Redis keys have the same signal and remedy as other claims", async () => {
   const node = await LimitedNode.start({ claims: 1, claimsPerSession: 1 });

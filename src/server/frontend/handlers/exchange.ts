@@ -519,8 +519,13 @@ export class Exchange<Id extends RouteId = RouteId> {
    * the client has too many unread responses, sends a short error instead of running `work`.
    */
   guard(work: () => void): void {
-    if (!this.#isOver && this.connection.unread >= unreadBytesMax(this.context.limits, this.requestClass))
-      return this.problem(unreadProblem(this.#generatedIds));
+    if (!this.#isOver && this.connection.unread >= unreadBytesMax(this.context.limits, this.requestClass)) {
+      const problem = unreadProblem(this.#generatedIds);
+      // An `overloaded` problem is signaled when it is rendered.
+      if (problem.code === "indeterminate")
+        this.context.options.onLimit?.("overloaded", "connection", problem.detail);
+      return this.problem(problem);
+    }
     try {
       work();
     } catch (error) {

@@ -5,6 +5,7 @@
 import { type Caller, hasRole } from "../../../api/access.ts";
 import { type Identified, isAwaitingKey } from "../listener/authenticate.ts";
 import { fairnessKeyOf } from "../listener/fair-share.ts";
+import type { OnLimit } from "../listener/limits.ts";
 import { commandOf, execute } from "./commands.ts";
 import { type Keys, NeedsCommit } from "./keys.ts";
 import type { Script } from "./lua.ts";
@@ -35,6 +36,7 @@ export interface RedisConnectionHost {
    */
   unread(): number;
   readonly unreadMax: number;
+  readonly onLimit?: OnLimit | undefined;
   /** Called for an unknown command. */
   onUnsupported(name: string): void;
   /** Called when a request is denied for lack of permissions. */
@@ -198,7 +200,10 @@ export class RedisConnection {
       decide: (space) => {
         this.#pendingBytes -= pending.bytes;
         pending.bytes = 0;
-        if (this.#host.unread() + this.#pendingBytes >= this.#host.unreadMax) return tooMuchUnread;
+        if (this.#host.unread() + this.#pendingBytes >= this.#host.unreadMax) {
+          this.#host.onLimit?.("overloaded", "connection", "A Redis connection has too many unread replies.");
+          return tooMuchUnread;
+        }
         space.begin({ database, caller: this.#callerWith(token), values });
         const reply = result(space);
         pending.bytes = bytesIn(reply);

@@ -171,7 +171,7 @@ export class RedisServer implements OtherProtocol {
 
   #serveLocally(open: OpenConnection, address: Pick<RedisConnectionHost, "host" | "port">): void {
     const { socket } = open;
-    const { access, node, onDenied, onUnsupported } = this.#options;
+    const { access, node, onDenied, onLimit, onUnsupported } = this.#options;
     const senderOf = (token: string | undefined): Sender => ({
       headers: token === undefined ? {} : { "holdfast-token": token },
       socket,
@@ -190,6 +190,7 @@ export class RedisServer implements OtherProtocol {
       followers: () => (node()?.status().configuration.quorum ?? 1) - 1,
       unread: () => socket.writableLength,
       unreadMax: this.#limits.responseBytes,
+      onLimit,
       onDenied: (why, token) => onDenied(why, senderOf(token)),
       onUnsupported: (command) => onUnsupported(`command ${command.slice(0, 64)}`, "unknown"),
     };

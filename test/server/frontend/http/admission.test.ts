@@ -4,7 +4,7 @@ import { afterEach, describe, expect, it } from "vitest";
 import { routeIds, routeOf } from "../../../../src/api/routes.ts";
 import { until } from "../../../support/wait.ts";
 import { type FrameClient, openFrames } from "./frame-client.ts";
-import { type ServeOptions, type ServerFixture, startServer } from "./harness.ts";
+import { type ServerFixture, startServer } from "./harness.ts";
 
 const sessionId = "the-session-of-a-holder";
 const keepalive = `/v1/sessions/${sessionId}:keepalive`;
@@ -20,7 +20,7 @@ afterEach(async () => {
 });
 
 /** Starts a server on which the holder has the locks a, b and c. Returns the holder's open WebSocket. */
-async function start(options: ServeOptions): Promise<FrameClient> {
+async function start(options: Parameters<typeof startServer>[0]): Promise<FrameClient> {
   server = await startServer(options);
   const client = await openFrames(server.url);
   clients.push(client);
@@ -154,7 +154,11 @@ describe("a holder and an operator are served", () => {
   });
 
   it("while a burst of reads overflows the request queue, however the keepalive is spelled", async () => {
-    const client = await start({ limits: { queuedBytes: 50_000 } });
+    const reached = new Set<string>();
+    const client = await start({
+      limits: { queuedBytes: 50_000 },
+      http: { onLimit: (_, limit) => void reached.add(limit) },
+    });
     const read = (n: number) => ({ n, method: "GET", path: "/v1/cluster" });
     const spellings = [
       (n: number) => `{"n": ${n}, "method": "POST", "path": "${keepalive}"}`,
@@ -169,7 +173,30 @@ describe("a holder and an operator are served", () => {
 
     for (let n = 0; n <= 4; n++) expect((await client.responseTo(n)).status).toBe(200);
     expect(client.frames.flat().some(({ status }) => status === 503)).toBe(true);
+    expect([...reached]).toEqual(["requests"]);
+    await until(() => client.frames.flat().filter(({ n }) => n >= 1_000 && n < 101_000).length >= 25_000);
+    expect((await server.request("GET", "/v1/cluster")).status).toBe(200);
   });
+});
+
+it("a full proposal queue is signaled, and a rejected acquire succeeds when it is retried", async () => {
+  const reached = new Set<string>();
+  await start({
+    nodeLimits: { queuedProposals: 2 },
+    http: { onLimit: (_, limit) => void reached.add(limit) },
+  });
+  const claims = Array.from({ length: 200 }, (_, i) => ({ sessionId, claimId: `c${i}`, lock: `item/${i}` }));
+  await server.request("POST", "/v1/batch", {
+    operations: claims.map((claim) => ({ op: "acquire", ...claim })),
+  });
+  expect([...reached]).toEqual(["queue"]);
+  const rejected = claims.find(
+    ({ claimId }) => server.node.staleView().state.claims.get(claimId) === undefined,
+  );
+
+  const retried = await server.request("POST", "/v1/claims", rejected);
+
+  expect(retried.body).toMatchObject({ state: "held" });
 });
 
 it("no request that can wait has reserved capacity", () => {

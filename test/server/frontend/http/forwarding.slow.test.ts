@@ -22,6 +22,8 @@ let unreachable: Set<Name>;
 let dropped: string;
 /** If true, the transport accepts no messages. */
 let isCongested: boolean;
+/** The last message that the congested transport rejected. */
+let backlog: string;
 /** Length of the longest peer message, and the total length of all peer messages. */
 let longest: number;
 let total: number;
@@ -29,7 +31,7 @@ const clients: FrameClient[] = [];
 
 beforeEach(async () => {
   [leader, term, takesClients, redirectedClients, unreachable] = ["a", 1, true, 0, new Set()];
-  [longest, total, isCongested, dropped] = [0, 0, false, ""];
+  [longest, total, isCongested, dropped, backlog] = [0, 0, false, "", ""];
   const started = await Promise.all(names.map(async (name) => [name, await start(name)] as const));
   nodes = Object.fromEntries(started) as Record<Name, ServerFixture>;
   await leaderChecked();
@@ -60,7 +62,10 @@ function start(name: Name): Promise<ServerFixture> {
         leader: () =>
           leader === undefined || leader === name ? undefined : { member: leader, takesClients },
         send: (to, message) => {
-          if (isCongested) return false;
+          if (isCongested) {
+            backlog = message;
+            return false;
+          }
           longest = Math.max(longest, message.length);
           total += message.length;
           setImmediate(() => {
@@ -534,6 +539,25 @@ describe("a client that cannot follow a redirect", () => {
     expect([(await renewed).status, (await read).status]).toEqual([200, 200]);
     await nodes.b.request("GET", "/v1/locks/contended");
     expect((await nodes.b.request("GET", "/v1/locks/contended")).body["queueLength"]).toBe(0);
+  });
+
+  it("has its release queued on a congested link, of which records may use only 2 MB", async () => {
+    await hold("finished");
+    const [writer, holder] = [await connectTo("b"), await connectTo("b")];
+    const body = { sessionId: "session-of-finished", note: "x".repeat(50_000) };
+    const path = "/v1/claims/finished:note";
+    isCongested = true;
+
+    for (let n = 0; n < 100; n++) writer.send({ n, method: "POST", path, body });
+    await until(() => backlog.length > 2 << 20);
+    await leaderChecked();
+    const released = holder.request("DELETE", "/v1/claims/finished", { sessionId: body.sessionId });
+    await until(() => backlog.includes("DELETE"));
+    isCongested = false;
+
+    expect(backlog.length).toBeLessThan((2 << 20) + 2 * body.note.length);
+    expect((await released).status).toBe(200);
+    await writer.responseTo(99);
   });
 
   it("gets an `indeterminate` error if the outcome of its forwarded request is unknown", async () => {

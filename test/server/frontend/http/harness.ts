@@ -65,7 +65,11 @@ function createMemoryStorage(): RaftStorage {
 }
 
 /** Starts a single-member cluster, which elects itself after a few ticks. */
-export function startMember(settings: Partial<Settings> = {}, table?: TableOptions): MemberFixture {
+export function startMember(
+  settings: Partial<Settings> = {},
+  table?: TableOptions,
+  limits: NodeLimits = {},
+): MemberFixture {
   const storage = createMemoryStorage();
   const node = createTestNode({
     raft: { self: "n1@1", electionTicks: 5 },
@@ -73,6 +77,7 @@ export function startMember(settings: Partial<Settings> = {}, table?: TableOptio
     ...noSnapshots(undefined, table),
     tickMs,
     clusterId: "test-cluster",
+    limits,
     settings: { electionTimeoutMaxMs: 100, ...settings },
     host: {
       monotonicMs: () => performance.now(),
@@ -300,11 +305,12 @@ export async function serve(
 export async function startServer(
   options: ServeOptions & {
     readonly settings?: Partial<Settings>;
+    readonly nodeLimits?: NodeLimits;
     /** Wraps the node to intercept the server's calls. */
     readonly wrap?: (node: HoldfastNode) => HoldfastNode;
   } = {},
 ): Promise<ServerFixture> {
-  const member = startMember(options.settings);
+  const member = startMember(options.settings, undefined, options.nodeLimits);
   // Wait for the entry with which a new leader raises the cluster version. Otherwise, that entry could appear
   // among a test's own entries.
   await until(() => member.node.leaderView()?.state.version === newestVersion);
@@ -366,3 +372,5 @@ export function rawConnection(port: number, text: string): RawConnection {
     },
   };
 }
+
+type NodeLimits = NonNullable<Parameters<typeof createTestNode>[0]["limits"]>;

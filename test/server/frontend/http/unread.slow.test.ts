@@ -20,10 +20,12 @@ const metadata = { a: "\u0001".repeat(4_000) };
 
 let server: ServerFixture;
 let sessionId: string;
+const reached: string[] = [];
 
 beforeAll(async () => {
   server = await startServer({
     limits: { unreadBytes: 100_000, responseBytes },
+    http: { onLimit: (_, limit) => void reached.push(limit) },
   });
   sessionId = await server.openSession({ ttlMs: 600_000 });
   const share = { op: "acquire", sessionId, lock: "held", mode: "shared", metadata };
@@ -102,6 +104,7 @@ describe.each(Object.entries(requests))(
     it("produces a bounded amount of output over WebSocket", async () => {
       const client = await openFrames(server.url);
       client.socket.pause();
+      reached.length = 0;
 
       // Use few frames, because the node stops reading from a client that does not read.
       const numbered = Array.from({ length: requestCount }, (_, n) => ({ n, ...createRequest() }));
@@ -115,6 +118,7 @@ describe.each(Object.entries(requests))(
       client.socket.terminate();
 
       expectBoundedOutput(responses);
+      expect(reached).toContain("connection");
       expect(afterwards.status).toBe(200);
     });
   },

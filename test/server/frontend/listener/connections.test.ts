@@ -95,15 +95,37 @@ it("the client that uses the most memory is disconnected when the total exceeds 
   const reached: string[] = [];
   const server = await start({
     limits: { keptBytes: 500_000 },
-    http: { onLimit: (_, limit) => void reached.push(limit) },
+    http: { onLimit: (_, limit, detail) => void reached.push(limit, detail) },
   });
   const small = client(server, login + encoded("MULTI") + encoded("SET", "a", "v".repeat(1_000)));
 
   const large = client(server, login + encoded("MULTI") + encoded("SET", "a", "v".repeat(4_000)).repeat(200));
 
   await until(() => large.isClosed);
-  expect([small.isClosed, reached]).toEqual([false, ["buffers"]]);
+  expect([small.isClosed, reached]).toEqual([false, ["buffers", expect.stringContaining("127.0.0.1")]]);
+  const fixed = client(server, login + encoded("SET", "a", "v", "NX"));
+  await expect.poll(fixed.text).toBe("+OK\r\n+OK\r\n");
 });
+
+it.each([
+  ["requests", { keptBytes: 10_000 }],
+  ["connection", { responseBytes: 10_000 }],
+])(
+  "a Redis pipeline signals the %s limit, and work resumes once its replies are read",
+  async (limit, redisLimits) => {
+    const reached = new Set<string>();
+    const server = await start({ redisLimits, http: { onLimit: (_, name) => void reached.add(name) } });
+    const reads = encoded("GET", "a").repeat(1_000);
+    const greedy = client(server, login + encoded("SET", "a", "v".repeat(1_000)) + reads + encoded("PING"));
+    await until(() => greedy.text().endsWith("+PONG\r\n"));
+    expect(greedy.text()).toContain("-TRYAGAIN");
+    expect([...reached]).toEqual([limit]);
+
+    greedy.socket.write(encoded("SET", "b", "v", "NX"));
+
+    await until(() => greedy.text().endsWith("+PONG\r\n+OK\r\n"));
+  },
+);
 
 it("existing plaintext Redis clients are disconnected once the node requires TLS", async () => {
   let isPlain = true;

@@ -18,10 +18,12 @@ export interface ListenerFixture extends ServerFixture {
 
 export async function startListenerFixture({
   limits = {},
+  redisLimits = {},
   http = {},
   adminHash = (hash) => hash,
 }: {
   readonly limits?: Partial<ListenerLimits>;
+  readonly redisLimits?: Partial<ListenerLimits>;
   readonly http?: Partial<HttpServerOptions>;
   /** Maps the admin token's hash to the hash that the node currently accepts. */
   readonly adminHash?: (hash: string) => string | undefined;
@@ -38,7 +40,7 @@ export async function startListenerFixture({
   };
   const redis = new RedisServer(
     redisOptions(clients, () => undefined),
-    defaultLimits,
+    { ...defaultLimits, ...redisLimits },
   );
   const others = {
     connectionLimitReply: redis.connectionLimitReply,
