@@ -61,10 +61,14 @@ function listBlocked(state: LockState): Listing<BlockedHold> {
   const trim = (): void =>
     void longest.sort((a, b) => b.blockedMs - a.blockedMs || a.fence - b.fence).splice(itemsMax);
   let count = 0;
+  let cutoffMs = 0;
   for (const barrier of barriersAfterRestore(state)) {
     if (barrier.handBackUntil <= Math.max(barrier.delayUntil, state.now)) continue;
-    longest.push(blockedHoldOf(barrier, state.now));
-    if (++count % itemsMax === 0) trim();
+    count++;
+    if (barrier.handBackUntil - state.now <= cutoffMs) continue;
+    if (longest.push(blockedHoldOf(barrier, state.now)) < 2 * itemsMax) continue;
+    trim();
+    cutoffMs = present(longest.at(-1), "the shortest listed hold").blockedMs;
   }
   trim();
   return { count, items: longest };
@@ -73,7 +77,8 @@ function listBlocked(state: LockState): Listing<BlockedHold> {
 /** Predicts the result of `prepareRestore`. Running it would unpack every hold, which multiplies the memory needed. */
 function* barriersAfterRestore(state: LockState): Generator<PredictedBarrier, void> {
   yield* state.barriers.values();
-  for (const session of state.sessions.values()) {
+  // Longest first, so that most holds are only counted.
+  for (const session of [...state.sessions.values()].sort((a, b) => b.expiresAt - a.expiresAt)) {
     if (session.id === keysSessionId) continue;
     for (const claim of session.claims.some(Infinity)) {
       const { grant, resources } = claim;
