@@ -77,6 +77,26 @@ tests:
             exp_annotations:
               summary: "n1: its member certificate expires in 3h 0m 0s."
               runbook: docs/operations/security.md#renew-certificates
+  - name: ended claims count in full toward the memory alert, unless they are reclaimable
+    interval: 5m
+    input_series:
+      - series: holdfast_state_used_bytes_max{job="prod", instance="n1"}
+        values: 100 100
+      - series: holdfast_state_used_bytes{job="prod", instance="n1"}
+        values: 50 50
+      - series: holdfast_state_bytes{job="prod", instance="n1", kind="ended-claims"}
+        values: 50 250
+      - series: holdfast_state_bytes{job="prod", instance="n1", kind="reclaimable"}
+        values: 50 6
+    alert_rule_test:
+      - { alertname: HoldfastMemoryFills, eval_time: 0m, exp_alerts: [] }
+      - alertname: HoldfastMemoryFills
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: { job: prod, severity: warning }
+            exp_annotations:
+              summary: "prod: 250% of the memory budget is in use. New claims may soon be rejected."
+              runbook: docs/operations/sizing.md#when-memory-fills
   - name: each rejection counts once, over HTTP, over Redis and on a 0.5.0 node
     interval: 1m
     input_series:

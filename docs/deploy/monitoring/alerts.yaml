@@ -111,8 +111,12 @@ groups:
           runbook: docs/operations/sizing.md#sizing
       - alert: HoldfastMemoryFills
         # An access token can be rejected from 90% on. There is no delay, because a leak can be fast.
+        # Unlike holdfast_state_used_bytes, the sum counts ended claims, ended sessions and notes in full.
         expr: >-
-          max by (job) (holdfast_state_used_bytes / holdfast_state_used_bytes_max) > 0.75
+          max by (job) (
+            sum by (job, instance) (holdfast_state_bytes{kind!="reclaimable"})
+            / max by (job, instance) (holdfast_state_used_bytes_max)
+          ) > 0.75
           or max by (job) (holdfast_metadata_characters / holdfast_metadata_characters_max) > 0.75
         labels: { severity: warning }
         annotations:
