@@ -43,10 +43,6 @@ export const memberProblems = {
     summary: "has not applied all committed entries",
     remedy: "If it does not catch up, check its disk and its connection to the leader.",
   },
-  "memory-full": {
-    summary: "has used up its memory budget",
-    remedy: "Find the largest consumers with `holdfast cluster status`, or give it more memory.",
-  },
   "disk-slow": {
     summary: "has a persistently slow disk",
     remedy: "Check what else uses its disk, or move it to a faster one.",
@@ -54,6 +50,11 @@ export const memberProblems = {
   "snapshots-failing": {
     summary: "repeatedly fails to take a snapshot",
     remedy: "Look for snapshot-dropped in its log, and check its memory.",
+  },
+  // Members' estimates differ slightly, which must not move the leadership to a member with a problem above.
+  "memory-full": {
+    summary: "has used up its memory budget",
+    remedy: "Find the largest consumers with `holdfast cluster status`, or give it more memory.",
   },
   "memory-low": {
     summary: "has used most of its memory budget",

@@ -196,6 +196,8 @@ it("a node reports failing snapshots from the second failure in a row until a su
 
 it("members are ranked by the worst problem that they do not share", () => {
   expect(rankFor([])).toBe(0);
+  for (const problem of ["disk-slow", "snapshots-failing"] as const)
+    expect(rankFor([problem, "memory-low"])).toBeGreaterThan(rankFor(["memory-full"]));
   expect(rankFor(["undialable"])).toBeGreaterThan(rankFor(["issuer-keys", "behind", "disk-slow"]));
   expect(rankFor(["issuer-keys", "disk-slow"])).toBeGreaterThan(rankFor(["issuer-keys"]));
 });
