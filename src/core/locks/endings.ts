@@ -9,7 +9,13 @@ import { raiseBarrier } from "./barriers.ts";
 import type { JobReport } from "./commands.ts";
 import { recordHoldEnd } from "./job-runs.ts";
 import { unindexClaim } from "./live-claims.ts";
-import { countSession, dropMetadata, dropSessionMetadata, withoutBlockerMetadata } from "./memory-usage.ts";
+import {
+  countSession,
+  countUnseenEnds,
+  dropMetadata,
+  dropSessionMetadata,
+  withoutBlockerMetadata,
+} from "./memory-usage.ts";
 import { endReservations } from "./note-store.ts";
 import { addTokenUsage } from "./quotas.ts";
 import {
@@ -155,6 +161,7 @@ export function endSession(
   let isLost = session.unseenEnds.length > 0;
   // An ended session receives no more notifications, so stop waiting for it to acknowledge its ended claims.
   for (const claim of session.unseenEnds) rememberEnded(state, claim);
+  countUnseenEnds(state, session, -session.unseenEnds.length);
   session.unseenEnds = [];
   state.sessions.delete(session.id);
   addTokenUsage(state, session.realm, "sessions", -1);
@@ -261,8 +268,10 @@ export function endClaim(
   // Keep reporting the ended claim to a live session until the session acknowledges it. An ended session is
   // told only that the session itself has ended.
   const mustNotify = isHandedBack || isHolderGone || details.isUndelivered === true;
-  if (mustNotify && session.end === undefined) session.unseenEnds.push(claim);
-  else rememberEnded(state, claim);
+  if (mustNotify && session.end === undefined) {
+    session.unseenEnds.push(claim);
+    countUnseenEnds(state, session, 1);
+  } else rememberEnded(state, claim);
 }
 
 // ---- remembered claims ------------------------------------------------------------------------------------

@@ -7,16 +7,23 @@ import { present } from "../../base/assert.ts";
 import type { ForgetClaimsCommand } from "./commands.ts";
 import { forgetBeyond, recordForgotten } from "./endings.ts";
 import type { Outcome } from "./outcomes.ts";
-import type { LockState } from "./records.ts";
+import type { LockState, ReadableState } from "./records.ts";
 
-/** Bounds each of the two steps to a few milliseconds. */
+/** The most claims that each of the two steps forgets. The second also skips up to one row per barrier. */
 const batchMax = 2_000;
 
 export function forgetClaims(state: LockState, { count }: ForgetClaimsCommand): Outcome {
-  const { remembered, barriers, table } = state;
   forgetBeyond(state, present(state.settings, "settings").rememberedClaims, batchMax);
-  // A barrier needs its claim, to name the last holder and to end the hand-back.
-  const ids = remembered.oldestNumbered(Math.min(count, batchMax), (fence) => barriers.has(fence));
-  for (const id of ids) recordForgotten(state, table.forget(id));
+  for (const id of oldestForgettable(state, Math.min(count, batchMax))) {
+    const forgotten = state.table.forget(id);
+    // An ended session's `forgottenRevision` only tells a repeated kill that it may miss a barrier. This claim has none.
+    const revision = forgotten.session.end === undefined ? forgotten.revision : 0;
+    recordForgotten(state, { ...forgotten, revision });
+  }
   return { kind: "done" };
+}
+
+/** Skips the claims with a barrier, which needs its claim to name the last holder and to end the hand-back. */
+export function oldestForgettable({ remembered, barriers }: ReadableState, count: number): readonly string[] {
+  return remembered.oldestNumbered(count, (fence) => barriers.has(fence));
 }

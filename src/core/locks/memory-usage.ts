@@ -121,6 +121,12 @@ export function countClaim(state: LockState, { id, session, requested, terms }: 
   );
 }
 
+/** Adds claims that enter a session's `unseenEnds` to the state's totals, or removes those that leave it. */
+export function countUnseenEnds(state: LockState, session: Session, delta: number): void {
+  if (delta !== 0)
+    state.recordBytes.claims += charge(state, consumerOf(session), delta * recordBytes.unpackedClaim, 0);
+}
+
 export function countSession(state: LockState, session: Session, delta: 1 | -1): void {
   const bytes = recordBytes.session + session.metadata.length * recordBytes.metadataPair;
   state.recordBytes.sessions += charge(
@@ -163,10 +169,7 @@ export function liveBytes(state: ReadableState): number {
 
 /** Includes the ended claims of which a session has yet to be notified. */
 function claimBytes(state: ReadableState): number {
-  const unseen = state.claims.size - state.remembered.size - state.heldCount - state.waitingCount;
-  return (
-    state.recordBytes.claims + unseen * recordBytes.unpackedClaim - state.idleHolds.size * savedByPacking
-  );
+  return state.recordBytes.claims - state.idleHolds.size * savedByPacking;
 }
 
 /** Returns one consumer's part of `liveBytes`. */

@@ -14,7 +14,7 @@ import {
 } from "./commands.ts";
 import { countTtl, endSession, forgetBeyond, isNamedHolderSession, rememberEnded } from "./endings.ts";
 import { endDueOf, quotaAfterSweep } from "./expiry.ts";
-import { countSession } from "./memory-usage.ts";
+import { countSession, countUnseenEnds } from "./memory-usage.ts";
 import type { KeepAliveOutcome, Outcome, SessionEnded, SessionUnknown } from "./outcomes.ts";
 import { indexOwner } from "./owners.ts";
 import { addTokenUsage, tokenOfRealm, tokenQuota } from "./quotas.ts";
@@ -220,6 +220,7 @@ export function keepAlive(state: LockState, item: KeepAliveItem, touched: Touche
       const isKnownToAll = claim.end?.reason !== "revoked" || !isNamedHolderSession(state, session.id);
       if (isKnownToAll) acknowledgeEnd(state, claim, touched);
       rememberEnded(state, claim);
+      countUnseenEnds(state, session, -1);
     }
     session.unseenEnds = session.unseenEnds.filter(({ revision }) => revision > item.seen);
   }

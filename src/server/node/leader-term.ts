@@ -63,6 +63,8 @@ const batchBytesMax = 4 * 1024 * 1024;
 
 /** The shortest interval between entries that only record cluster time. */
 const timeLogIntervalMsMin = 250;
+/** Finding no claim to forget can take one step per barrier, which is too slow for every tick. */
+const forgetRecheckMs = 250;
 
 export class LeaderTerm {
   readonly term: number;
@@ -87,6 +89,7 @@ export class LeaderTerm {
   #isBootstrapProposed = false;
   #isVersionProposed = false;
   #isForgetProposed = false;
+  #forgetCheckAt = 0;
 
   /**
    * Must be called after Raft has reported that this member is the leader, because cluster time starts
@@ -275,13 +278,17 @@ export class LeaderTerm {
     this.#maybeAdvanceTime(now);
     this.#maybeFreeLogSpace();
     this.#maybeRaiseVersion();
-    this.#maybeForgetClaims();
+    this.#maybeForgetClaims(now);
   }
 
-  #maybeForgetClaims(): void {
-    if (this.#isForgetProposed || this.#deps.logFullness() === "exhausted") return;
+  #maybeForgetClaims(now: number): void {
+    if (this.#isForgetProposed || now < this.#forgetCheckAt || this.#deps.logFullness() === "exhausted")
+      return;
     const proposal = forgetProposal(this.#state, this.#options.limits.stateBytes);
-    if (proposal === undefined) return;
+    if (proposal === undefined) {
+      this.#forgetCheckAt = now + forgetRecheckMs;
+      return;
+    }
     this.#isForgetProposed = true;
     this.#queue.add(proposal, () => {
       this.#isForgetProposed = false;

@@ -3,6 +3,7 @@
  * leader enforces it; followers apply everything.
  */
 import type { KeyChange } from "../../core/locks/commands.ts";
+import { oldestForgettable } from "../../core/locks/forget-claims.ts";
 import {
   claimTextLength,
   commandTextLength,
@@ -98,7 +99,7 @@ function shareOf({ tokens }: ReadableState, consumer: string): number {
 
 /** Returns the command that brings the remembered claims closer to their setting and to the budget, if needed. */
 export function forgetProposal(state: ReadableState, budgetBytes: number): Proposal | undefined {
-  const { version, settings, remembered, barriers } = state;
+  const { version, settings, remembered } = state;
   if (version < forgetClaimsVersion || settings === undefined) return undefined;
   if (remembered.weight > settings.rememberedClaims) return { kind: "forget-claims", count: 0 };
   const { numberedBytes, numberedSize } = remembered;
@@ -108,10 +109,9 @@ export function forgetProposal(state: ReadableState, budgetBytes: number): Propo
   );
   if (numberedBytes <= bytesMax) return undefined;
   // Frees a little more than needed, so that not every tick costs an entry.
-  const wanted = Math.ceil(numberedSize * (1 - (0.95 * bytesMax) / numberedBytes));
+  const count = Math.ceil(numberedSize * (1 - (0.95 * bytesMax) / numberedBytes));
   // A claim with a barrier stays. An entry that forgot nothing would be proposed again and again.
-  const count = Math.min(wanted, numberedSize - barriers.size);
-  return count > 0 ? { kind: "forget-claims", count } : undefined;
+  return oldestForgettable(state, 1).length > 0 ? { kind: "forget-claims", count } : undefined;
 }
 
 /** Returns the string length that a proposal may add. A retry adds none, and neither does a Redis key's renewal. */

@@ -1,8 +1,10 @@
 /** `forget-claims` against a naive model, and the memory counters that the leader bases it on. */
-
 import { expect, it } from "vitest";
 import { createPrng } from "../../../src/base/prng.ts";
 import { newestVersion } from "../../../src/core/locks/machine.ts";
+import { consumerBytes, liveBytes, recordBytes } from "../../../src/core/locks/memory-usage.ts";
+import { imageOf } from "../../../src/core/locks/snapshot/image.ts";
+import { ImageReader } from "../../../src/core/locks/snapshot/image-reader.ts";
 import { scaled } from "../../support/scale.ts";
 import { testSeeds } from "../../support/seed.ts";
 import { Bench } from "./bench.ts";
@@ -49,6 +51,43 @@ it("forgets exactly the oldest numbered claims without a barrier, and grants non
     expect(state.remembered, `seed ${seed}`).toMatchObject({ bytes: 0, numberedBytes: 0, numberedSize: 0 });
   }
   expect(total).toBeGreaterThan(0);
+});
+
+it("a repeated kill still ends the hand-backs of a session whose waiter was forgotten", () => {
+  const b = new Bench();
+  b.raiseVersion();
+  b.open("other");
+  b.acquire("other", "c", { lock: "busy" });
+  b.open("s");
+  const { ref } = b.session("s");
+  b.acquire("s", `${ref}_1`, { lock: "held", lockDelayMs: 0 });
+  b.acquire("s", `${ref}_2`, { lock: "busy", waitMs: 60_000 });
+  b.kill("s");
+  b.do({ kind: "forget-claims", count: 2 });
+  expect([...b.state.remembered.ids()]).toEqual([`${ref}_1`]);
+
+  expect([b.kill("s", true).kind, b.barriers("held")]).toEqual(["session-killed", []]);
+});
+
+it.each(["acknowledges", "closes"])("a token is charged for an unseen end until its session %s", (how) => {
+  const b = new Bench();
+  b.raiseVersion();
+  const realm = b.token("ci");
+  b.open("s", { realm });
+  const idle = liveBytes(b.state);
+  b.acquire("s", "c", { lockDelayMs: 0 });
+  b.revoke("c", 0, true);
+  b.keepAlive("s");
+  const reader = new ImageReader();
+  reader.begin(newestVersion);
+  for (const record of imageOf(b.state)) reader.add(record);
+  for (const state of [b.state, reader.end()])
+    expect(consumerBytes(state, realm)).toBe(idle + recordBytes.unpackedClaim);
+
+  if (how === "closes") b.close("s");
+  else b.keepAlive("s", b.session("s").lastRenewal);
+
+  expect(consumerBytes(b.state, realm)).toBe(how === "closes" ? 0 : idle);
 });
 
 it("no memory stays charged once all sessions, claims and lock-delays have ended", () => {

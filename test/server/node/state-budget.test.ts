@@ -101,6 +101,16 @@ describe("numbered ended claims beyond the budget", () => {
     expect(fill(11).entries).toBe(0);
   });
 
+  it("give way despite the barriers of other claims", () => {
+    const b = bench();
+    b.open("s");
+    b.acquire("s", "free-form", { minHoldMs: 1_000 });
+    b.release("s", "free-form");
+    b.release("s", `${b.session("s").ref}_1`);
+
+    expect(forgetProposal(b.state, 1)).toEqual({ kind: "forget-claims", count: 1 });
+  });
+
   it("cost no entries while their barriers keep them", () => {
     const b = bench();
     b.open("s");

@@ -2,7 +2,6 @@
  * Packed storage for remembered claims: up to 500,000 by default, all immutable. `endings.ts` enforces the
  * limit.
  */
-
 import { assert } from "../../../base/assert.ts";
 import { ordinalOf } from "../endings.ts";
 import { claimTextLength, extraResourcesLength, recordBytes } from "../memory-usage.ts";

@@ -3,7 +3,6 @@
  * deadline of its own. In a large cluster, nearly all claims are of this kind. A row stores both the claim
  * and its lock. `table.ts` decides which holds to pack.
  */
-
 import { assert } from "../../../base/assert.ts";
 import { type Scan, scanEach, stepItems } from "../../../base/scan.ts";
 import { TopK } from "../../../base/top-k.ts";

@@ -8,6 +8,7 @@ import { addBarrier } from "../barriers.ts";
 import type { ResourceRequest } from "../commands.ts";
 import { checkLockState } from "../invariants.ts";
 import { indexClaim } from "../live-claims.ts";
+import { countUnseenEnds } from "../memory-usage.ts";
 import { storeNote } from "../note-store.ts";
 import { createLockState, tableOf } from "../packed/state.ts";
 import type { TableOptions } from "../packed/table.ts";
@@ -187,6 +188,7 @@ export class ImageReader {
     if (location === "remembered") return;
     if (end !== undefined) {
       session.unseenEnds.push(claim);
+      countUnseenEnds(state, session, 1);
       return;
     }
     claim.resources =
