@@ -95,6 +95,20 @@ describe("revoke --holder-is-gone", () => {
     });
   });
 
+  it("finds a hand-back by --claim after a snapshot load", async () => {
+    const claim = { lock: "loaded", mode: "shared" };
+    const other = await abandon(claim);
+    const { claimId, fence } = await hold(claim);
+    await cli(["revoke", "loaded", "--reason", "it hangs"]);
+    // A snapshot omits the barrier's claim.
+    Object.assign(server.node.staleView().state.barriers.get(fence) ?? {}, { claimId: undefined });
+
+    expect(await vouch("loaded", "--claim", "unknown")).toMatchObject({ code: 1 });
+    expect(await vouch("loaded", "--claim", claimId)).toMatchObject({ code: 0 });
+
+    expect((await send("GET", "locks/loaded")).body).toMatchObject({ handBacks: [{ fence: other }] });
+  });
+
   it("does not shorten --at-least", async () => {
     await abandon({ lock: "hourly", minHoldMs: 3_600_000 });
 

@@ -6,13 +6,13 @@ import { Cluster, holdfast } from "../support/cluster.ts";
 import { argumentsOf } from "../support/manual.ts";
 import { until } from "../support/wait.ts";
 
-it("the printed commands free a job's lock and clear its failure", async () => {
+it.each(["ann's $job", "-x"])("the printed commands free job %s and clear its failure", async (lock) => {
   const cluster = await Cluster.start({ size: 1, inProcess: true });
   onTestFinished(() => cluster.destroy());
   const node = cluster.node("n1");
   const cli = (...args: readonly string[]) => holdfast(args, cluster.urls);
   const [file, data] = [join(cluster.directory, "saved"), join(cluster.directory, "restored")];
-  const [sessionId, lock] = ["the-session-of-a-job", "ann's $job"];
+  const sessionId = "the-session-of-a-job";
   const { request } = await openFrames(node.url);
   await request("POST", "/v1/sessions", { sessionId, ttlMs: 86_400_000, lockDelayMs: 0 });
   await request("POST", "/v1/claims", { sessionId, claimId: "c", lock });
@@ -33,8 +33,8 @@ it("the printed commands free a job's lock and clear its failure", async () => {
   });
   node.start({ data });
   await cluster.leader();
-  expect([(await cli("try", lock)).code, (await cli("jobs", "--check")).code]).toEqual([75, 1]);
+  expect([(await cli("try", "--", lock)).code, (await cli("jobs", "--check")).code]).toEqual([75, 1]);
   for (const line of commands) expect(await cli(...argumentsOf(line))).toMatchObject({ code: 0 });
 
-  expect([(await cli("try", lock)).code, (await cli("jobs", "--check")).code]).toEqual([0, 0]);
+  expect([(await cli("try", "--", lock)).code, (await cli("jobs", "--check")).code]).toEqual([0, 0]);
 });

@@ -50,7 +50,8 @@ export function previewRestore(state: LockState, nowWallMs: number): RestoreEffe
       ({ name, running }): AffectedJob => ({
         name,
         reason: running === undefined ? "is overdue" : "was running",
-        command: `holdfast run ${shellQuote(name)} -- true`,
+        // A leading space, which the cluster trims, keeps the name from being parsed as an option.
+        command: `holdfast run ${shellQuote(name.replace(/^-/, " -"))} -- true`,
       }),
     );
   return { blocked: listBlocked(state), jobs: { count: jobs.length, items: jobs.slice(0, itemsMax) } };

@@ -60,7 +60,9 @@ export async function revoke(invocation: Online<RevokeOptions>): Promise<void> {
   if (holders.length + handBacks.length > 1) throw ambiguityFailure(name, holders, handBacks);
   if (holders[0] !== undefined) return revokeHold(revocation, holders[0]);
   // The view lists only the first hand-backs.
-  const chosen = holderIsGone ? (handBacks[0]?.fence ?? fence) : undefined;
+  const chosen = holderIsGone
+    ? (handBacks[0]?.fence ?? fence ?? (await fetchHandBackFence(revocation, claimId)))
+    : undefined;
   if (chosen === undefined) throw notHeldFailure(revocation);
   return endHandBack(revocation, chosen);
 }
@@ -70,6 +72,20 @@ async function fetchResource(client: HttpClient, name: string): Promise<Resource
   if (problemOf(asLock).code !== "kind-mismatch") return mustSucceed<LockView>(asLock).body;
   const asSemaphore = await client.request({ method: "GET", path: semaphorePath(name), isUrgent: true });
   return mustSucceed<SemaphoreView>(asSemaphore).body;
+}
+
+/** A hand-back that was loaded from a snapshot may not name its claim, but the claim knows its fencing token. */
+async function fetchHandBackFence(
+  { client, resource }: Revocation,
+  claimId: string | undefined,
+): Promise<number | undefined> {
+  const unnamed = resource.handBacks?.filter((one) => one.claimId === undefined) ?? [];
+  if (claimId === undefined || unnamed.length === 0) return undefined;
+  const path = `/v1/claims/${encodeURIComponent(claimId)}`;
+  const response = await client.request({ method: "GET", path, isUrgent: true });
+  if (response.status === 404) return undefined;
+  const { fence } = mustSucceed<{ readonly fence?: number }>(response).body;
+  return unnamed.some((one) => one.fence === fence) ? fence : undefined;
 }
 
 async function revokeHold({ client, name, options, output }: Revocation, holder: Holder): Promise<void> {
