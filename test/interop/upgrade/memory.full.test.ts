@@ -2,7 +2,7 @@
 import { randomUUID } from "node:crypto";
 import { join } from "node:path";
 import { Redis } from "ioredis";
-import { expect, it, onTestFinished } from "vitest";
+import { expect, it } from "vitest";
 import type { ClusterView } from "../../../src/api/types.ts";
 import { buildRelease } from "../../compat/build-release.ts";
 import { hasCommit } from "../../compat/checkout.ts";
@@ -30,8 +30,12 @@ it.for(["numbered", "free-form"])(
   "a cluster with 10,000 Redis locks and 60,000 %s ended claims works throughout an upgrade, snapshots and restarts",
   async (ids, { skip }) => {
     skip(!hasCommit(release), "the release is not in the git history");
-    const groups = new Map(["n1", "n2", "n3"].map((id) => [id, new MemoryCgroup(512 << 20)]));
-    for (const group of groups.values()) onTestFinished(() => group.remove());
+    const groups = new Map(
+      ["n1", "n2", "n3"].map((id) => [
+        id,
+        MemoryCgroup.create(512 << 20) ?? skip("it needs to create cgroups"),
+      ]),
+    );
     const launcherOf = ({ id }: ClusterNode, isNested = false) =>
       groups.get(id)?.launcher({ isNested }) ?? [];
     const cluster = await startCluster(join(buildRelease(release), "bin/holdfast.js"), launcherOf);
