@@ -1,5 +1,4 @@
 /** How a node divides its memory between the replicated state, the snapshot process and its clients' requests. */
-
 import { totalmem } from "node:os";
 import { getHeapStatistics } from "node:v8";
 import { cgroupLimitBytes } from "./cgroup-limit.ts";

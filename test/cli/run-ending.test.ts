@@ -1,5 +1,4 @@
 /** Tests the timing of a run's last steps, with fake timers, processes and sessions. */
-
 import { afterEach, beforeEach, expect, it, vi } from "vitest";
 import { CliError } from "../../src/cli/exit-codes.ts";
 import { finish } from "../../src/cli/run/finish.ts";

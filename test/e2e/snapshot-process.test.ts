@@ -2,7 +2,6 @@
  * Tests how the snapshot child process exits, using the built code. The node must survive the child's death,
  * and the child must never outlive the node.
  */
-
 import { type ChildProcess, fork, spawn } from "node:child_process";
 import { once } from "node:events";
 import { existsSync, writeFileSync } from "node:fs";

@@ -1,5 +1,4 @@
 /** `holdfast history`: who held a lock, who waited, and how each claim ended. */
-
 import { toNfc } from "../../api/names.ts";
 import type { HistoryClaimView } from "../../api/types.ts";
 import type { Online } from "../declare.ts";

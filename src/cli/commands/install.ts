@@ -2,7 +2,6 @@
  * `holdfast install`: brings this host to the state in which it runs one node under systemd. The same command
  * installs, joins, upgrades, rolls back, reconfigures and restores. `../install/step.ts` explains how.
  */
-
 import { readFileSync } from "node:fs";
 import { readIdentity } from "../../server/storage/identity.ts";
 import { formatRestoreWarnings, readRestorable } from "../backup/restorable.ts";

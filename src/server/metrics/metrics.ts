@@ -3,7 +3,6 @@
  * time. Recording an event costs a single addition. This module must never slow down a request or throw to
  * its caller.
  */
-
 import { type PerformanceEntry, PerformanceObserver, performance } from "node:perf_hooks";
 import { Counter, Gauge, type Metric, Registry } from "prom-client";
 import { errorCodes } from "../../api/errors.ts";

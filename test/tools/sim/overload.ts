@@ -4,7 +4,6 @@
  * - `load-spares-renewals`: no keepalive is rejected, and the holder's lease never runs out.
  * - `load-spares-releases`: no release or revoke is rejected, unless the proposal queue's reserve is full too.
  */
-
 import { queuedStatus } from "../../../src/api/frames.ts";
 import { createPrng, type Prng } from "../../../src/base/prng.ts";
 import { revokeByFenceVersion } from "../../../src/core/locks/versions.ts";

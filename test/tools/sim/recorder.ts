@@ -4,7 +4,6 @@
  * shares only the record types and the state hash with the code under test. Checks that need only the
  * clients' view are in `test/tools/check`.
  */
-
 import { createHasher } from "../../../src/base/hash.ts";
 import { decodeCommand } from "../../../src/core/codec/command.ts";
 import type { PeerMessage } from "../../../src/core/codec/message.ts";

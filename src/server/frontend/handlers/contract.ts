@@ -1,5 +1,4 @@
 /** Options and interface of the HTTP server. The server accesses the node only through `node/contract.ts`. */
-
 import type { Caller } from "../../../api/access.ts";
 import type { HistoryReader } from "../../history/contract.ts";
 import type { HoldfastNode } from "../../node/contract.ts";

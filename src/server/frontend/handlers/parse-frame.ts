@@ -1,5 +1,4 @@
 /** Parses and classifies the requests in a WebSocket frame, before any of them is queued or forwarded. */
-
 import { parse as parseJson } from "secure-json-parse";
 import { urgentHeader } from "../../../api/frames.ts";
 import type { RequestClass } from "../../../api/routes.ts";

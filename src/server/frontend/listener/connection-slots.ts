@@ -5,7 +5,6 @@
  * is evicted. This order gives a new client time to present its token. When all slots are taken, a request that
  * keeps, frees or records something can still use a reserved slot, for that one request.
  */
-
 import type { Socket } from "node:net";
 import type { RequestClass } from "../../../api/routes.ts";
 import { FairShare } from "./fair-share.ts";

@@ -1,5 +1,4 @@
 /** Tests `GET /v1/history`, the exit code of a release, and the token in the views of live claims. */
-
 import { afterAll, beforeAll, describe, expect, it, vi } from "vitest";
 import type { HistoryView } from "../../../../src/api/types.ts";
 import type { HistoryReader } from "../../../../src/server/history/contract.ts";

@@ -1,5 +1,4 @@
 /** Turns the parameters of a history request into a query that matches only what the caller may read. */
-
 import { allNames, type Caller, createRoleFilter, isAllowed } from "../../../../api/access.ts";
 import type { HistoryRequest } from "../../../../api/schemas.ts";
 import { trimName } from "../../../../base/trim-name.ts";

@@ -6,7 +6,6 @@
  *     connection slot ─▶ request queue ─▶ body memory ─▶ pending requests ─▶ proposal queue, log
  *     connection-slots   request-queue    takeBody       takeSlot            proposal-admission
  */
-
 import { type Caller, hasRole } from "../../../../api/access.ts";
 import { urgentHeader } from "../../../../api/frames.ts";
 import { decodePathPart, toNfc } from "../../../../api/names.ts";

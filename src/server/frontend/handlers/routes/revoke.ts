@@ -1,5 +1,4 @@
 /** Lets an operator revoke one hold, cancel one waiting claim, or end one hand-back (Guarantees §8). */
-
 import { type Caller, hasRole } from "../../../../api/access.ts";
 import type { EndedHandBackView } from "../../../../api/types.ts";
 import { findBarrier } from "../../../../core/locks/barriers.ts";
