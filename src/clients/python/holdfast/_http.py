@@ -49,6 +49,8 @@ class Request(NamedTuple):
     headers: dict[str, str]
     body: bytes = b""
     lease_left: float = math.inf  # Set for a keepalive.
+    # Returns the time until the next tick, for a request that does not need frequent ones.
+    next_slice: Callable[[], float] | None = None
 
 
 class Response(NamedTuple):
@@ -152,6 +154,7 @@ class _Connection:
         self._host_line = f"host: {host if host.isascii() else host.encode('idna').decode()}"
         self._buffer = bytearray()
         self._tick: Tick = _never
+        self._next_slice: Callable[[], float] | None = None
         _connections.add(self)
 
     def close(self) -> None:
@@ -170,7 +173,7 @@ class _Connection:
         return self
 
     def exchange(self, request: Request, tick: Tick) -> Response:
-        self._tick, stream = tick, self._socket
+        self._tick, self._next_slice, stream = tick, request.next_slice, self._socket
         assert stream is not None
         lines = [
             f"{request.method} {self._url.path}{request.path} HTTP/1.1",
@@ -190,7 +193,7 @@ class _Connection:
             reraise_if_from_handler(error)
             raise NotHttp(str(error)) from None
         self.is_reusable &= not self._buffer  # Surplus bytes must not become the next response.
-        self.used_at, self._tick = time.monotonic(), _never
+        self.used_at, self._tick, self._next_slice = time.monotonic(), _never, None
         return response
 
     def _open(self) -> None:
@@ -231,7 +234,12 @@ class _Connection:
         return stream
 
     def _patiently(self, operation: Callable[[], T]) -> T:
+        stream = self._socket
+        assert stream is not None
         while True:
+            seconds = _SLICE_SECONDS if self._next_slice is None else self._next_slice()
+            if seconds != stream.gettimeout():
+                stream.settimeout(seconds)
             try:
                 return operation()
             except socket.timeout as error:

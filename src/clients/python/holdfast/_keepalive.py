@@ -20,8 +20,9 @@ from ._errors import HoldfastError
 from ._keepalive_routes import BACKGROUND_SECONDS, KeepAlive, KeepAliveRoutes, redirect_target
 from ._transport import Abandoned
 
-# Rare, because a pending try notices a stop much sooner. Every check wakes a thread.
+# Every check wakes a thread. Frequent ones would saturate a host with many clients during an election.
 _STOP_CHECK_SECONDS = 1.0
+_REPLACED_CHECK_SECONDS = 0.05
 
 
 class _Copy:
@@ -43,6 +44,7 @@ class KeepAliveCall:
         """`on_failure` receives the address and result of each try that has failed or is overdue."""
         self._routes, self._on_failure = routes, on_failure
         self._keepalive = keepalive._replace(request=keepalive.request._replace(lease_left=lease_left))
+        self._hedge_at = 0.0
         self._end = time.monotonic() + lease_left
         self._copies: list[_Copy] = []  # Other threads read the list, so it is replaced, never modified.
         self._started: list[str] = []
@@ -54,9 +56,9 @@ class KeepAliveCall:
         try:
             while not self._is_over():
                 pause = hedge_seconds(self._left())
-                hedge_at = time.monotonic() + pause
+                self._hedge_at = time.monotonic() + pause
                 self._hedge(0.9 * pause)
-                self._sleep(hedge_at - time.monotonic())
+                self._sleep(self._hedge_at - time.monotonic())
         finally:
             self._done.set()
             for copy in self._copies:
@@ -120,9 +122,9 @@ class KeepAliveCall:
             return self._keepalive.stop() or time.monotonic() >= copy.abandon_at
 
         copy.since, copy.pending_at, copy.is_overdue = time.monotonic(), origin, False
-        reply = None
+        request, reply = self._keepalive.request._replace(next_slice=self._next_slice), None
         try:
-            reply = self._routes.send(origin, self._keepalive._replace(stop=stop), self._left())
+            reply = self._routes.send(origin, KeepAlive(request, self._keepalive.cluster, stop), self._left())
             self._responded_at, failure = time.monotonic(), _describe_failure(reply)
         except (Abandoned, socket.timeout):
             failure = "no response"
@@ -134,6 +136,11 @@ class KeepAliveCall:
         if failure is not None and not self._done.is_set():
             self._on_failure(origin, failure)
         return reply
+
+    def _next_slice(self) -> float:
+        """A copy is replaced only at a hedge, so it checks just after that."""
+        until_hedge = math.inf if self._done.is_set() else max(0, self._hedge_at - time.monotonic())
+        return min(until_hedge + _REPLACED_CHECK_SECONDS, _STOP_CHECK_SECONDS)
 
     def _left(self) -> float:
         return self._end - time.monotonic()

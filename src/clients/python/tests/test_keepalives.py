@@ -192,3 +192,13 @@ def test_explains_a_lapse(monkeypatch):
         assert expected in session.loss_of(claim).message
         until(lambda: claim.loss)
         assert expected in claim.loss.message
+
+
+def test_a_pending_keepalive_rarely_wakes_its_threads(monkeypatch):
+    checks = []
+    monkeypatch.setattr(_keepalive, "hedge_seconds", lambda _: 60)
+    with mock_cluster(1) as (nodes, [mock]):
+        mock.is_silent = True
+        with pytest.raises(HoldfastError):
+            nodes.keep_alive(nodes.identity.cluster, "/", {}, 1.5, lambda: checks.append(1), lambda *_: None)
+    assert len(checks) < 14
