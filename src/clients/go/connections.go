@@ -116,7 +116,7 @@ func (all *connections) closeIdle(address string, matches func(*connection) bool
 func (c *connection) addUsers(count int, d *demand) {
 	c.owner.mutex.Lock()
 	defer c.owner.mutex.Unlock()
-	c.users, c.usedAt, c.isKeepAlive = c.users+count, time.Now(), d.priority == forKeepAlive
+	c.users, c.usedAt, c.isKeepAlive = c.users+count, time.Now(), c.isKeepAlive || d.priority == forKeepAlive
 }
 
 func (c *connection) Close() error {

@@ -242,3 +242,14 @@ func TestAloneLateCopyKeepsASlowHandshake(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+func TestAloneDiscoversOverTheConnectionOfKeepAlives(t *testing.T) {
+	t.Parallel()
+	n, mocks := mockNodes(t, 1)
+	renewTimes(t, n, 1)
+	_, err := n.request(background, discoveryRequest)
+	check(t, err)
+	if count := mocks[0].accepted.Load(); count != 1 {
+		t.Errorf("%d connections", count)
+	}
+}

@@ -155,11 +155,13 @@ func (n *nodes) recordFailure(origin string) {
 	n.probeUnusable(retryPause)
 }
 
+var discoveryRequest = request{method: "GET", path: "/v1/cluster", timeout: 2 * time.Second, isDirect: true, isDiscovery: true}
+
 // discover refreshes the members' addresses until ctx ends. After a failure, the known ones stay in use.
 func (n *nodes) discover(ctx context.Context) {
 	for pause := time.Duration(0); sleepUnless(ctx, pause, n.rediscover); {
 		pause = 5 * time.Second
-		if cluster, err := n.request(ctx, request{method: "GET", path: "/v1/cluster", timeout: 2 * time.Second, isDirect: true}); err == nil {
+		if cluster, err := n.request(ctx, discoveryRequest); err == nil {
 			n.mutex.Lock()
 			n.adoptMembers(cluster.Members)
 			n.mutex.Unlock()

@@ -21,6 +21,7 @@ type request struct {
 	timeout      time.Duration  // Default: the client's.
 	isDirect     bool           // Any node serves it, so its response does not identify the leader.
 	isRenewal    bool
+	isDiscovery  bool      // Too rare to keep a connection open, so it borrows that of the keepalives.
 	isProbe      bool      // Its connection is not kept.
 	passOn       bool      // A follower must proxy it to the leader.
 	cluster      *identity // Set for a request of a session, which no other cluster may serve.

@@ -173,6 +173,8 @@ func (t *transport) sendMessage(message *http.Request, r request, timeout time.D
 	switch {
 	case r.isRenewal:
 		pool, d.priority, d.leaseLeft = t.renewals, forKeepAlive, r.timeout
+	case r.isDiscovery:
+		pool = t.renewals
 	case r.isCall():
 		pool = t.calls
 	case r.held > 0:

@@ -117,7 +117,8 @@ class Nodes:
         try:
             if held:
                 return send(transport.polls)
-            if path == "/v1/sessions":  # Its first keepalive then needs no new connection.
+            # A session's first keepalive then needs no new connection, and neither does a later discovery.
+            if path == "/v1/sessions" or (path == "/v1/cluster" and transport.renewals.retained):
                 return send(transport.renewals)
             permits = transport.release_permits if method == "DELETE" else transport.permits
             try:

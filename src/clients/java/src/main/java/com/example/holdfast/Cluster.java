@@ -85,7 +85,9 @@ final class Cluster {
   }
 
   Call fetchMembers(Scope scope, Consumer<Response> then) {
-    return send(Request.cluster("").timeout(2_000), scope, response -> {
+    Request request = Request.cluster("").timeout(2_000);
+    request.isDiscovery = true;
+    return send(request, scope, response -> {
       adoptMembers(response.body);
       then.accept(response);
     });

@@ -27,7 +27,7 @@ final class Exchange {
   Exchange(ConnectionPool pool, Request request, boolean mayTakeKeepAlives) {
     this.pool = pool;
     this.request = request;
-    this.mayTakeKeepAlives = mayTakeKeepAlives;
+    this.mayTakeKeepAlives = mayTakeKeepAlives || request.isDiscovery;
   }
 
   HttpReader.Message send(byte[] bytes) throws IOException {
@@ -45,7 +45,7 @@ final class Exchange {
         connection.send(bytes);
         pool.resolver.recordResponse(connection.address);
       }
-      connection.isForKeepAlives = request.isRenewal;
+      connection.isForKeepAlives = request.isRenewal || request.isDiscovery && connection.isForKeepAlives;
       HttpReader.Message response = connection.reader.readResponse();
       isReusable = response.isReusable;
       return response;

@@ -27,6 +27,8 @@ final class Request {
   long leaseEnd;
   /** As of the renewal's start, so that its later copies do not abort the handshakes of earlier ones. */
   long leaseLeftMs = Long.MAX_VALUE;
+  /** Too rare to keep a connection open, so it may borrow that of the keepalives. */
+  boolean isDiscovery;
   /** Its connection is not kept. */
   boolean isProbe;
   /** Its form in a batch, or null. */

@@ -8,6 +8,7 @@ import java.io.InterruptedIOException;
 import java.net.InetAddress;
 import java.net.ServerSocket;
 import java.net.Socket;
+import java.nio.charset.StandardCharsets;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.Future;
 import java.util.concurrent.FutureTask;
@@ -58,6 +59,29 @@ public final class HandshakesTest {
 
     Thread.currentThread().interrupt(); // Throws only if the copy waits.
     assertThrows(InterruptedIOException.class, () -> handshakes.await(copy, () -> null));
+  }
+
+  @Test(timeout = 60_000)
+  public void discoveryBorrowsTheConnectionOfKeepAlives() throws Exception {
+    byte[] response = "HTTP/1.1 200 OK\r\ncontent-length: 0\r\n\r\n".getBytes(StandardCharsets.US_ASCII);
+    try (ServerSocket server = new ServerSocket(0, 50, InetAddress.getByName("127.0.0.1"))) {
+      Origin origin = Origin.parse("127.0.0.1:" + server.getLocalPort(), false);
+      ConnectionPool pool = new ConnectionPool(origin, null, Runnable::run);
+      Future<?> renewed = send(new Exchange(pool, Request.get("/").renewal(Clock.now() + 15_000), true));
+      try (Socket only = server.accept()) {
+        only.getOutputStream().write(response);
+        renewed.get();
+        Request discovery = Request.cluster("");
+        discovery.isDiscovery = true;
+
+        Future<?> discovered = send(new Exchange(pool, discovery, false));
+        only.getInputStream().readNBytes(2);
+        only.getOutputStream().write(response);
+        discovered.get();
+
+        assertTrue(pool.take(each -> true).isForKeepAlives);
+      }
+    }
   }
 
   private static Future<?> send(Exchange exchange) {
