@@ -51,7 +51,7 @@ describe("token quotas", () => {
       [429, "quota", "claimsMax", 1],
     ]);
     expect(rejected[0]?.body["detail"]).toMatch(
-      /Quota exceeded: .* for token "ci".*close sessions.*holdfast token set/,
+      /Quota exceeded: .* for token "ci".*Close sessions.*holdfast token set/,
     );
     expect(await listed("ci")).toMatchObject({
       sessionsMax: 1,
