@@ -239,10 +239,10 @@ function responsesOf(id: RouteId): Readonly<Record<string, Response>> {
     responses["101"] = { description: "The WebSocket connection is open.", headers: {}, content: {} };
   // This 503 response does not carry a problem document. Load balancers expect this status from a node that
   // is not ready.
-  if (id === "readyz") {
+  if (id === "readyz" || id === "stopz") {
     const schema: Schema = { $ref: "#/components/schemas/Unready" };
     responses["503"] = {
-      description: "The node is not ready.",
+      description: id === "readyz" ? "The node is not ready." : "The node is not ready to stop.",
       headers: headersOf(id, 200),
       content: { [json]: { schema } },
     };

@@ -175,6 +175,7 @@ export const routeResponses: Readonly<Record<RouteId, RouteResponses>> = {
   "put-settings": { ok: { 200: "Settings" }, codes: [], by: "write" },
   livez: { ok: { 200: "Health" }, codes: [], by: "process" },
   readyz: { ok: { 200: "Health" }, codes: [], by: "process" },
+  stopz: { ok: { 200: "Health" }, codes: [], by: "process" },
   "get-metrics": { ok: { 200: "Metrics" }, codes: [], by: "process" },
   "list-tokens": { ok: { 200: "Tokens" }, codes: [], by: "read" },
   "set-token": {
@@ -210,7 +211,7 @@ export function codesOf(id: RouteId): readonly ErrorCode[] {
   if (body !== undefined) found.add("too-large").add("unsupported-media-type");
   // Health checks respond to every caller, even during shutdown.
   if (routeOf(id).needs !== "none") found.add("unauthenticated").add("forbidden");
-  if (id !== "livez" && id !== "readyz")
+  if (id !== "livez" && id !== "readyz" && id !== "stopz")
     found.add("unknown-host").add("wrong-cluster").add("foreign-origin").add("shutting-down");
   if (by !== "process") found.add("no-leader").add("overloaded");
   if (by === "read" || by === "write") found.add("not-leader");

@@ -591,6 +591,14 @@ export const routes = {
     query: anyQuery,
     summary: "Readiness check: 200 once this node knows a leader and has caught up",
   },
+  stopz: {
+    method: "GET",
+    needs: "none",
+    admission: "probe",
+    path: "/stopz",
+    query: anyQuery,
+    summary: "Stop check: 200 unless this node should keep running until more voters are ready",
+  },
   "get-metrics": {
     method: "GET",
     needs: "monitor",

@@ -14,6 +14,8 @@ export const logEvents = {
   "reload-failed": "The cluster file could not be reloaded.",
   "restart-needed": "A changed setting takes effect only after a restart.",
   warning: "The configuration is valid but may contain a mistake.",
+  "stop-waiting":
+    "`GET /stopz` reported that the quorum needs this node. `unready` lists the voters to repair or remove.",
   stopping: "The node is shutting down.",
   "handed-over": "Leadership was transferred before shutdown.",
   "no-hand-over": "Leadership could not be transferred before shutdown.",

@@ -56,6 +56,7 @@ import { redisOptions } from "./redis-options.ts";
 import { BackupError } from "./snapshots/backup-file.ts";
 import { StateLoader, type StateLoadResult } from "./state-loader.ts";
 import { handOver } from "./step-down.ts";
+import { StopCheck } from "./stop-check.ts";
 import {
   type BootstrappedDirectory,
   type NewDirectory,
@@ -177,6 +178,7 @@ class RunningServer implements Server {
   #transport: TcpTransport | undefined;
   #http: HttpServer | undefined;
   #driver: NodeDriver | undefined;
+  #stopCheck: StopCheck | undefined;
   #history: NodeHistory | undefined;
   readonly #metrics: Metrics;
   #telemetry: Telemetry | undefined;
@@ -362,6 +364,7 @@ class RunningServer implements Server {
       history: () => this.#history?.journal,
       starting: () => this.#waitingFor,
       isStopping: () => this.#closing !== undefined,
+      reasonsNotToStop: () => this.#stopCheck?.reasons(),
       metrics: this.#metrics,
       onResponse: (route, status, ms) => this.#metrics.recordResponse(route, status, ms),
       onRejection: (code) => this.#metrics.recordProblem(code),
@@ -461,6 +464,13 @@ class RunningServer implements Server {
       host: this.#hostOf(identityMember(identity), telemetry),
     });
     this.#driver = driver;
+    this.#stopCheck = new StopCheck({
+      self: identityMember(identity),
+      configuration: () => this.#addresses.configuration,
+      status: () => driver.status(),
+      urlOf: (member) => this.#urlOf(member),
+      log,
+    });
     logMemory(log, memoryReportOf(start.state, this.#budgets));
     this.#clockTimer = setInterval(() => this.#guard(() => this.#sendClock()), clockIntervalMs).unref();
     const deliverTick = (): void => this.#guard(() => driver.tick());

@@ -79,7 +79,7 @@ describe("the OpenAPI document", () => {
     const statuses = [
       ...Object.keys(routeResponses[id].ok).map(Number),
       ...problems,
-      ...(id === "readyz" ? [503] : []),
+      ...(id === "readyz" || id === "stopz" ? [503] : []),
       ...(id === "connect" ? [101] : []),
     ];
     expect(Object.keys(responses).map(Number)).toEqual(statuses.toSorted((a, b) => a - b));

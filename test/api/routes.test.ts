@@ -30,6 +30,7 @@ describe("route matching", () => {
     ["DELETE", "/v1/cluster/members/n2", "delete-member", "n2"],
     ["GET", "/livez", "livez", ""],
     ["GET", "/readyz", "readyz", ""],
+    ["GET", "/stopz", "stopz", ""],
     ["GET", "/openapi.json", "get-openapi", ""],
     ["GET", "/metrics", "get-metrics", ""],
     ["GET", "/", "get-page", ""],
@@ -130,7 +131,8 @@ describe("the route table", () => {
       // Setting names are validated against a separate table.
       if (body !== undefined && id !== "put-settings")
         expect([id, body.additionalProperties]).toEqual([id, false]);
-      if (id !== "livez" && id !== "readyz") expect([id, query.additionalProperties]).toEqual([id, false]);
+      if (id !== "livez" && id !== "readyz" && id !== "stopz")
+        expect([id, query.additionalProperties]).toEqual([id, false]);
     }
   });
 });

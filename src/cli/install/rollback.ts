@@ -5,10 +5,10 @@
  */
 import { existsSync, readlinkSync, rmSync } from "node:fs";
 import { errorMessageOf } from "../../base/error-message.ts";
+import type { Health } from "../../server/readiness-probe.ts";
 import { CliError, exitCodes } from "../exit-codes.ts";
 import { planBackupProgram } from "./backup-timer.ts";
 import { commandPath, nodeUnitOf, previousCommandPath } from "./layout.ts";
-import type { Health } from "./probe.ts";
 import { checkQuorum, restartNode, type ServiceOptions } from "./service.ts";
 import { rejection, type Step } from "./step.ts";
 import { isActive, replaceLink } from "./system.ts";

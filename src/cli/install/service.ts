@@ -2,10 +2,11 @@
 import { existsSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { formatAddress } from "../../base/host-port.ts";
 import { sleep } from "../../clients/typescript/transport/index.ts";
+import { type Health, probe } from "../../server/readiness-probe.ts";
 import { readIdentity } from "../../server/storage/identity.ts";
 import { CliError, exitCodes } from "../exit-codes.ts";
 import { configDirectory, dataPathOf, nodeUnitOf } from "./layout.ts";
-import { type Health, probe, probeIntervalMs } from "./probe.ts";
+import { probeIntervalMs } from "./probe.ts";
 import { rejection, type Step } from "./step.ts";
 import { isActive, isSuccessful, restartUnit, runCommand, systemctlStep } from "./system.ts";
 import type { Target } from "./target.ts";

@@ -5,7 +5,8 @@
  *
  * The directory is converted only after peers have rejected it twice, at least 20 seconds apart. One
  * rejection does not prove that a cluster exists: while a cluster is being recreated, a new node may reach an
- * old node that is still shutting down, which takes up to 10 seconds.
+ * old node that is still shutting down, which takes up to 10 seconds. The containers' `supervise.sh` makes
+ * those attempts, and depends on the file name and the interval below.
  */
 import { randomBytes } from "node:crypto";
 import { readFileSync, rmSync, writeFileSync } from "node:fs";

@@ -67,6 +67,8 @@ export interface HttpServerOptions extends GateOptions {
    * ready.
    */
   isStopping?(): boolean;
+  /** Returns the reasons for `/stopz` to fail. Default: none. */
+  reasonsNotToStop?(): Promise<readonly string[]> | undefined;
   /**
    * Returns a member's client URL, given its ID or (for redirects) its name, or undefined if unknown. The
    * scheme is https if `tls` is set.

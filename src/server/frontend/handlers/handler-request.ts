@@ -15,7 +15,7 @@ import type { Authorization } from "./request/authorize.ts";
 /** The routes that need a node. The process serves the other routes even before the node has started. */
 export type NodeRoute = Exclude<
   RouteId,
-  "livez" | "readyz" | "get-metrics" | "get-openapi" | "get-page" | "get-page-file"
+  "livez" | "readyz" | "stopz" | "get-metrics" | "get-openapi" | "get-page" | "get-page-file"
 >;
 
 export interface HandlerRequest {

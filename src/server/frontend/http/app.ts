@@ -259,9 +259,9 @@ function serveProcessRoute(
   if (id === "get-openapi") serveOpenApi(context, request, reply);
   else if (id === "get-metrics") serveMetrics(context, request, reply, failed);
   else if (id === "get-page") servePage(context, authorizationOf(request).caller, request, reply, failed);
-  else if (id === "livez" || id === "readyz") {
+  else if (id === "livez" || id === "readyz" || id === "stopz") {
     const isForeign = checkBrowserRequest(context, request.raw, targetOf(request)) !== undefined;
-    serveHealth(context, { id, isForeign }, request, reply);
+    serveHealth(context, { id, isForeign }, request, reply).catch(failed);
   } else if (match.kind !== "route" || !servePageFile(context, match.param, request, reply))
     sendProblem(context, { code: "not-found", detail: "The status page has no such file." }, request, reply);
 }

@@ -1,6 +1,6 @@
 /**
- * Routes that the process serves in any state, even without a node: /livez, /readyz, /metrics and
- * /openapi.json. They are never redirected.
+ * Routes that the process serves in any state, even without a node: /livez, /readyz, /stopz, /metrics
+ * and /openapi.json. They are never redirected.
  */
 import type { FastifyReply, FastifyRequest } from "fastify";
 import { createRoleFilter } from "../../../api/access.ts";
@@ -12,14 +12,16 @@ import { unreadyReasons } from "../handlers/routes/cluster.ts";
 import { identifyWithoutSlot, peekCaller } from "../listener/authenticate.ts";
 
 /** Serves the health checks for load balancers and supervisors. */
-export function serveHealth(
+export async function serveHealth(
   context: HttpContext,
-  { id, isForeign }: { readonly id: "livez" | "readyz"; readonly isForeign: boolean },
+  { id, isForeign }: { readonly id: "livez" | "readyz" | "stopz"; readonly isForeign: boolean },
   request: FastifyRequest,
   reply: FastifyReply,
-): void {
-  const reasons = id === "livez" ? [] : unreadyReasons(context.options, context.isClosing);
-  const status = id === "livez" ? "ok" : reasons.length === 0 ? "ready" : "unready";
+): Promise<void> {
+  let reasons: readonly string[] = [];
+  if (id === "readyz") reasons = unreadyReasons(context.options, context.isClosing);
+  if (id === "stopz") reasons = (await context.options.reasonsNotToStop?.()) ?? [];
+  const status = reasons.length > 0 ? "unready" : id === "readyz" ? "ready" : "ok";
   // The reasons contain member names, so viewing them requires the same role as `GET /v1/cluster`. They are
   // also hidden from cross-origin pages.
   const showsReasons = reasons.length > 0 && !isForeign && mayMonitor(context, request);

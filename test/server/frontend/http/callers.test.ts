@@ -29,7 +29,7 @@ const foreignRequests = [
   ["a cross-site request", { ...own, "sec-fetch-site": "cross-site" }, 403, "foreign-origin"],
 ] as const;
 
-const health: readonly RouteId[] = ["livez", "readyz"];
+const health: readonly RouteId[] = ["livez", "readyz", "stopz"];
 
 describe.each(foreignRequests)("%s", (_name, headers, status, code) => {
   const open = code === "foreign-origin" ? [...health, "get-page-file"] : health;
