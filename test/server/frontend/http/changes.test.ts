@@ -205,7 +205,7 @@ describe("a node serving the change feed", () => {
     expect(summarize(await response)).toEqual(["late/3 held"]);
   });
 
-  it("returns all retained changes if the requested revision predates a restore", async () => {
+  it("reports a gap and returns all retained changes if the requested revision predates a restore", async () => {
     await acquire("restored/1");
     const since = (await now()) + 1_000;
     isFollower = true;
@@ -215,6 +215,7 @@ describe("a node serving the change feed", () => {
 
     expect(atFollower.status).toBe(307);
     expect(summarize(here)).toEqual(["restored/1 held"]);
+    expect(here.body["forgotten"]).toBe(true);
     expect(here.body["revision"]).toBe(await now());
   });
 

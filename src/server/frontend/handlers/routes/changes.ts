@@ -3,7 +3,6 @@
  * applied state, but a follower that falls behind redirects to the leader. A watcher can resume on another node, because
  * changes have the same order and revisions on all nodes.
  */
-import type { ChangesQuery } from "../../../../api/schemas.ts";
 import type { HoldfastNode, NotLeading } from "../../../node/contract.ts";
 import { fairnessKeyOf } from "../../listener/fair-share.ts";
 import type { Exchange } from "../exchange.ts";
@@ -30,12 +29,10 @@ const nameWork = 8;
 export function getChanges(exchange: Exchange<"get-changes">, _: Dispatch, incoming: HandlerRequest): void {
   const { query } = exchange.request;
   if (!isAhead(exchange.node, query.since) || exchange.node.notLeading() !== undefined)
-    return follow(exchange, incoming, query);
+    return follow(exchange, incoming, false);
   exchange.readConfirmed(({ revision }) => {
-    // If `since` is ahead of even the leader's revision, it must date from before a restore from backup, so
-    // restart the watch from revision 0.
-    const predatesRestore = Number(query.since) > revision;
-    follow(exchange, incoming, predatesRestore ? { ...query, since: "0" } : query);
+    // If `since` is ahead of even the leader's revision, it must date from before a restore or a wipe.
+    follow(exchange, incoming, Number(query.since) > revision);
   });
 }
 
@@ -44,8 +41,10 @@ function isAhead(node: HoldfastNode, since: string | undefined): boolean {
   return since !== undefined && Number(since) > latestRevision(node);
 }
 
-function follow(exchange: Exchange<"get-changes">, incoming: HandlerRequest, query: ChangesQuery): void {
+/** A watch that `isRestarted` reports a gap, and continues from revision 0. */
+function follow(exchange: Exchange<"get-changes">, incoming: HandlerRequest, isRestarted: boolean): void {
   const { context, node, request } = exchange;
+  const query = isRestarted ? { ...request.query, since: "0" } : request.query;
   const { name, since, last } = query;
   const pollMs = parsePollMs(exchange);
   let { caller } = request;
@@ -82,8 +81,9 @@ function follow(exchange: Exchange<"get-changes">, incoming: HandlerRequest, que
         ? changesAfter(node.changes, { since: watcher.since, now }, filter, watchers.jsonCache)
         : newest.resume(node.changes, filter, watchers.jsonCache);
     watcher.since = found.revision;
-    if (found.serialized.count > 0 || found.isForgotten || (isLast && !found.hasMore))
-      respondWithChanges(exchange, found, since);
+    const isForgotten = found.isForgotten || isRestarted;
+    if (found.serialized.count > 0 || isForgotten || (isLast && !found.hasMore))
+      respondWithChanges(exchange, { ...found, isForgotten }, since);
     const work = found.names * nameWork;
     if (exchange.isOver) return { work: work + responseWork + found.characters, next: "over" };
     return { work, next: found.hasMore ? "more" : "wait" };
