@@ -1,5 +1,5 @@
 /**
- * Reads this machine's monotonic and wall clocks. Readings are comparable across the threads of one process.
+ * Reads this machine's monotonic and wall clocks. Each thread may have its own monotonic origin.
  */
 import type { ClockSample } from "./elapsed.ts";
 
