@@ -24,3 +24,8 @@ export function endpointOf(text: string, url: URL): string {
 
 /** Default client addresses of `holdfast dev`. Used when no endpoint is configured. */
 export const localEndpoints: readonly string[] = [7400, 7401, 7402].map((port) => `http://127.0.0.1:${port}`);
+
+/** Returns true if `holdfast dev` would listen at all of these addresses. */
+export function areLocalEndpoints(endpoints: readonly string[]): boolean {
+  return endpoints.every((endpoint) => localEndpoints.includes(endpoint));
+}

@@ -2,7 +2,7 @@
  * The CLI's HTTP client: wraps `routing/requests.ts` and turns its failures into actionable CLI errors.
  */
 
-import { localEndpoints } from "../api/endpoints.ts";
+import { areLocalEndpoints, localEndpoints } from "../api/endpoints.ts";
 import { errorMessageOf } from "../base/error-message.ts";
 import {
   type ApiRequest,
@@ -124,6 +124,11 @@ function unavailable(error: NoResponse): CliError {
       "Clients are redirected to the leader's `http` address from its cluster file. Set that to an address that clients can reach.";
     return failed("unreachable", remedy);
   }
+  if (kind === "refused" && !areLocalEndpoints(error.tried))
+    return failed(
+      "unreachable",
+      "Check that the nodes are running, and their addresses in --endpoint or HOLDFAST_ENDPOINTS.",
+    );
   const isTimeout = kind === "late";
   // Suggest starting a cluster only if the connection was refused. Otherwise a process is already listening
   // at that address.

@@ -409,8 +409,7 @@ const alone: readonly Mistake[] = [
     code: 69,
     wrong: "no node is responding (connection refused)",
     where: "tried: http://$nobody",
-    remedy:
-      "Start a local cluster with `holdfast dev`, or pass the node addresses with --endpoint or HOLDFAST_ENDPOINTS.",
+    remedy: "Check that the nodes are running, and their addresses in --endpoint or HOLDFAST_ENDPOINTS.",
   },
   {
     mistake: "an unresolvable host name",

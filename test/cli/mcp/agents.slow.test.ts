@@ -560,7 +560,7 @@ describe("the `holdfast mcp` process", () => {
     );
   });
 
-  it("starts without a cluster, and tells the agent how to start one", async () => {
+  it("starts without a cluster, and tells the agent that no node responds", async () => {
     const [port = 0] = await freePorts(1);
     const dan = await startAgent({ name: "dan", folder: shop, endpoints: [`http://127.0.0.1:${port}`] });
 
@@ -570,7 +570,7 @@ describe("the `holdfast mcp` process", () => {
     expect((await dan.client.listTools()).tools).toHaveLength(5);
     for (const response of responses) {
       expect(response.isError).toBe(true);
-      expect(response.text).toContain("holdfast dev");
+      expect(response.text).toContain("no node is responding");
     }
     expect(taken.text).toMatch(/^The lock on src is NOT yours\. Do not touch /);
     await dan.close();
