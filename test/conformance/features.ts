@@ -29,8 +29,10 @@ export const documentedFeatures = {
  * - `break`: it implements `break` and `repair`.
  * - `inspect`: it implements `holders` and `revocation`, and reports `wait-failed`.
  * - `supplier`: it implements `tokenFile`.
- * - `shutdown`: it implements `shutdown`, `handlesSigterm`, and the options `closes`, `shutsDown` and `inner` of `work`.
+ * - `shutdown`: it implements `shutdown`, `handlesSigterm`, and the options `closes`, `shutsDown`, `leads` and `inner` of `work`.
  * - `refresh`: its supplier writes `token` and can stall, and the client refreshes JWTs before they expire.
+ * - `measure`: it writes `call` and `state`.
+ * - `interrupts`: stopping a term also interrupts a job that runs under it.
  */
 export type Feature =
   | keyof typeof documentedFeatures
@@ -41,4 +43,6 @@ export type Feature =
   | "inspect"
   | "supplier"
   | "shutdown"
-  | "refresh";
+  | "refresh"
+  | "measure"
+  | "interrupts";

@@ -51,7 +51,6 @@ type acquisition struct {
 	*claimSpec
 	client     *Client
 	wait       time.Duration
-	begun      time.Time
 	isDetached bool   // The call does not use the owner in its context.
 	blocked    *Error // Set once the call has waited.
 }
@@ -61,11 +60,21 @@ func (c *Client) acquire(ctx context.Context, resources []Resource, wait time.Du
 	if err != nil {
 		return nil, err
 	}
+	l, err := c.acquireSpec(ctx, spec, wait)
+	if err != nil {
+		c.reportCall(ctx, spec, outcomeWithoutGrant(err))
+	} else if !spec.isForWork {
+		c.reportCall(ctx, spec, "acquired")
+	}
+	return l, err
+}
+
+func (c *Client) acquireSpec(ctx context.Context, spec *claimSpec, wait time.Duration) (*Lock, error) {
 	if !c.drain.admit(c.isNested(ctx)) {
 		return nil, ErrClosed
 	}
 	defer c.drain.add(-1)
-	a := &acquisition{claimSpec: spec, client: c, wait: wait, begun: time.Now()}
+	a := &acquisition{claimSpec: spec, client: c, wait: wait}
 	if spec.maxWait != nil && *spec.maxWait <= 0 {
 		a.wait = 0
 	} else if spec.maxWait != nil {

@@ -87,7 +87,7 @@ func (c *Client) finishClosing() error {
 // runWork calls work and then unlocks, which Close and Shutdown wait for. After Close it only unlocks.
 //
 //go:noinline
-func (c *Client) runWork(ctx context.Context, l *Lock, run *workRun, work Work) error {
+func (c *Client) runWork(ctx context.Context, l *Lock, run *workRun, work Work) (err error) {
 	c.drain.add(1)
 	defer c.drain.add(-1)
 	c.mutex.Lock()
@@ -100,6 +100,8 @@ func (c *Client) runWork(ctx context.Context, l *Lock, run *workRun, work Work) 
 	if isClosed {
 		work = func(context.Context, *Lock) error { return ErrClosed }
 	}
+	err = errPanicked
+	defer func() { c.reportCall(ctx, l.spec, outcomeAfterWork(l, run, err)) }()
 	return l.runAndUnlock(ctx, run.reporting(work))
 }
 

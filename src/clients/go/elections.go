@@ -15,33 +15,38 @@ const campaignPause = 500 * time.Millisecond
 // retries through outages.
 //
 // If lead returns while still the leader, Elect resigns and returns its result. If ctx ends during a campaign, Elect returns ctx.Err().
-// Shutdown ends the context of lead too. The lock stays valid until lead returns, and Elect then returns ErrClosed.
+// Shutdown ends the context of lead too, after any run-once job that is running under it. The lock stays valid until lead returns, and
+// Elect then returns ErrClosed.
 func (c *Client) Elect(ctx context.Context, name, value string, lead Work, options ...LockOption) error {
 	if c.isNamed() {
 		return invalid("All clients of a named holder would lead at the same time. Use a client without Options.As.")
 	}
-	options = append(slices.Clone(options), func(spec *claimSpec) { spec.newFields = map[string]any{"standby": true} })
+	options = append(slices.Clone(options), func(spec *claimSpec) { spec.isCampaign, spec.newFields = true, map[string]any{"standby": true} })
 	if value != "" {
 		options = append(options, Metadata(map[string]string{"value": value}))
 	}
-	ctx, stop := joined(ctx, c.drain.ctx)
+	campaign, stop := joined(ctx, c.drain.ctx)
 	defer stop()
 	for {
-		l, err := c.Lock(ctx, name, options...)
+		l, err := c.Lock(campaign, name, options...)
 		if err == nil {
-			err = c.runWork(ctx, l, &workRun{isTerm: true}, lead)
-			if context.Cause(ctx) == ErrClosed {
+			err = c.serveTerm(ctx, l, lead)
+			if context.Cause(campaign) == ErrClosed || ctx.Err() == nil && c.drain.ctx.Err() != nil {
 				return errors.Join(ErrClosed, err)
-			} else if !errors.Is(context.Cause(l.ctx), ErrLost) && !errors.Is(l.unlockResult(), ErrLost) {
+			} else if !l.wasLost() {
 				return err
 			}
-		} else if ctx.Err() == nil && !errors.Is(err, ErrLost) && !isTransient(err) {
+		} else if campaign.Err() == nil && !errors.Is(err, ErrLost) && !isTransient(err) {
 			return err
 		}
-		if err := c.pauseAfter(ctx, err); err != nil {
+		if err := c.pauseAfter(campaign, err); err != nil {
 			return err
 		}
 	}
+}
+
+func (l *Lock) wasLost() bool {
+	return errors.Is(context.Cause(l.ctx), ErrLost) || errors.Is(l.unlockResult(), ErrLost)
 }
 
 // unlockResult returns the result of a finished release, or nil.

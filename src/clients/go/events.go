@@ -34,7 +34,7 @@ type Event struct {
 
 func (c *Client) emit(ctx context.Context, event Event) {
 	ctx = context.WithoutCancel(ctx)
-	defer c.recoverFromHook(ctx)
+	defer c.recoverFromHook(ctx, "OnEvent")
 	if logger := c.options.Logger; logger != nil {
 		level, attributes := slog.LevelDebug, []any{"name", event.Name}
 		if event.Fence != 0 {
@@ -56,14 +56,14 @@ func (c *Client) emit(ctx context.Context, event Event) {
 }
 
 // recoverFromHook stops a panic of a hook or log handler, which would leave a granted lock without a caller to unlock it.
-func (c *Client) recoverFromHook(ctx context.Context) {
+func (c *Client) recoverFromHook(ctx context.Context, hook string) {
 	if value := recover(); value != nil {
 		defer func() { _ = recover() }() // The log handler may be what panics.
 		logger := c.options.Logger
 		if logger == nil {
 			logger = slog.Default()
 		}
-		logger.ErrorContext(ctx, "holdfast: OnEvent panicked", "panic", fmt.Sprint(value))
+		logger.ErrorContext(ctx, "holdfast: "+hook+" panicked", "panic", fmt.Sprint(value))
 	}
 }
 

@@ -58,6 +58,10 @@ type Options struct {
 	OnEvent func(context.Context, Event)
 	// OnWaitFailed is like OnEvent, but is called when a call that reported Waiting ends without a grant.
 	OnWaitFailed func(context.Context, Event)
+	// OnCall is like OnEvent, but is called with the outcome of each acquiring call except Elect, even if it never reached the cluster.
+	OnCall func(context.Context, CallEvent)
+	// OnState is called when the session enters jeopardy, recovers or is lost. The calls are made in order, on other goroutines.
+	OnState func(State)
 	// Logger receives lock events at debug level, and losses and retried failures as warnings. Default: no logging.
 	Logger *slog.Logger
 }
@@ -67,6 +71,7 @@ type Client struct {
 	options Options
 	nodes   *nodes
 	clock   clock
+	states  stateReports
 	ctx     context.Context // Ends with Close.
 	cancel  context.CancelCauseFunc
 	drain   *drain  // Shared with unnamed.
@@ -93,7 +98,7 @@ func New(options Options) (*Client, error) {
 	}
 	c := clientOn(nodes, newDrain(), options)
 	if options.As != "" {
-		options.As, options.TTL = "", 0
+		options.As, options.TTL, options.OnCall, options.OnState = "", 0, nil, nil
 		c.unnamed = clientOn(nodes, c.drain, options)
 	}
 	return c, nil
@@ -108,7 +113,7 @@ func clientOn(nodes *nodes, drain *drain, options Options) *Client {
 	}
 	options.Metadata = merged(nil, options.Metadata)
 	c := &Client{options: options, nodes: nodes, clock: clock{start: time.Now()}, turn: make(chan struct{}, 1), changed: make(chan struct{})}
-	c.drain = drain
+	c.drain, c.states.last = drain, StateHealthy
 	c.ctx, c.cancel = context.WithCancelCause(context.Background())
 	return c
 }

@@ -536,7 +536,7 @@ func TestAloneMistakes(t *testing.T) {
 	}
 	// So does a wait for nodes that nobody has started.
 	_, err = newClient(t, Options{Endpoints: []string{nobody.Addr().String()}}).Lock(background, "a")
-	if !errors.Is(err, ErrUnavailable) || !strings.Contains(err.Error(), "HOLDFAST_ENDPOINTS") {
+	if !errors.Is(err, ErrUnavailable) || strings.Contains(err.Error(), "holdfast dev") {
 		t.Error(err)
 	}
 	two := make([]string, 2)

@@ -141,14 +141,20 @@ func TestAloneClosesANodesIdleConnectionsAfterATimeout(t *testing.T) {
 	}
 }
 
-func TestAloneReplacesAStalledHandshakeWithThatOfAKeepAlive(t *testing.T) {
-	t.Parallel()
+// stallingNode returns the client side of a node that never completes a TLS handshake.
+func stallingNode(t *testing.T) (*nodes, string, net.Listener) {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	check(t, err)
-	defer listener.Close()
+	t.Cleanup(func() { listener.Close() })
 	address := "https://" + listener.Addr().String()
 	n, err := newNodes(Options{Endpoints: []string{address}})
 	check(t, err)
+	return n, address, listener
+}
+
+func TestAloneReplacesAStalledHandshakeWithThatOfAKeepAlive(t *testing.T) {
+	t.Parallel()
+	n, address, listener := stallingNode(t)
 	ctx, abandon := context.WithCancel(background)
 	results := make(chan error, 2)
 	connect := func(r request, timeout time.Duration) net.Conn {
@@ -218,12 +224,7 @@ func TestAloneExplainsALapseToTheWork(t *testing.T) {
 
 func TestAloneLateCopyKeepsASlowHandshake(t *testing.T) {
 	t.Parallel()
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	check(t, err)
-	defer listener.Close()
-	address := "https://" + listener.Addr().String()
-	n, err := newNodes(Options{Endpoints: []string{address}})
-	check(t, err)
+	n, address, listener := stallingNode(t)
 	ctx, abandon := context.WithCancel(background)
 	defer abandon()
 	first := make(chan error, 1)

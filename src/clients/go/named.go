@@ -11,6 +11,8 @@ import (
 	"unicode/utf16"
 )
 
+var errReleasedAll error = &Error{Code: "session-expired", Reason: "closed", Detail: "ReleaseAll was called"}
+
 // All clients of a named holder, in any language, must derive the same session ID, owner and label from its name (Guarantees §9).
 const holderNameMax = 128
 
@@ -47,7 +49,7 @@ func (c *Client) ReleaseAll(ctx context.Context) error {
 		return context.Cause(ctx)
 	}
 	if c.session != nil {
-		c.session.end(&Error{Code: "session-expired", Reason: "closed", Detail: "ReleaseAll was called"})
+		c.session.end(errReleasedAll)
 	}
 	path := "/v1/sessions/" + namedSessionID(c.options.As)
 	found, err := c.nodes.request(ctx, request{method: "GET", path: path})

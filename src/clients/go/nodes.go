@@ -11,6 +11,9 @@ import (
 	"time"
 )
 
+// devEndpoints are the nodes that `holdfast dev` starts.
+var devEndpoints = []string{"http://127.0.0.1:7400", "http://127.0.0.1:7401", "http://127.0.0.1:7402"}
+
 // nodes tracks the cluster's members and chooses the node for each attempt.
 type nodes struct {
 	lastFailure atomic.Pointer[error] // Of any attempt, for a call that gives up while the session is opening.
@@ -82,11 +85,17 @@ func newNodes(options Options) (*nodes, error) {
 	if slices.ContainsFunc(n.plain, isTLS) || slices.Equal(n.plain, n.given) {
 		n.plain = nil
 	}
-	if len(n.given) == 0 { // The nodes that `holdfast dev` starts.
-		n.given = []string{"http://127.0.0.1:7400", "http://127.0.0.1:7401", "http://127.0.0.1:7402"}
+	if len(n.given) == 0 {
+		n.given = slices.Clone(devEndpoints)
 	}
 	n.known = n.given
 	return n, nil
+}
+
+func (n *nodes) areDevEndpoints() bool {
+	n.mutex.Lock()
+	defer n.mutex.Unlock()
+	return !slices.ContainsFunc(n.given, func(address string) bool { return !slices.Contains(devEndpoints, address) })
 }
 
 // disconnect ends the probes and closes the idle connections. Later requests still work.

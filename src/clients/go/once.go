@@ -13,6 +13,8 @@ type Work func(ctx context.Context, lock *Lock) error
 // Once runs work under the lock, unless a job with this key has already succeeded there. It reports whether work was called. If work fails
 // or the process dies, the next caller runs the job again. The lock's note records the success, as with `holdfast run --once`. If work
 // succeeded but that could not be recorded, the error matches ErrNotRecorded.
+//
+// A job whose context a shutdown or a loss has ended is not recorded. If your own cancellation cuts it short, work must return an error.
 func (c *Client) Once(ctx context.Context, name, key string, work Work, options ...LockOption) (ran bool, err error) {
 	if key == "" {
 		return false, invalid("The key must not be empty.")
@@ -49,10 +51,13 @@ func (c *Client) once(ctx context.Context, name string, j job, work Work, option
 			return err
 		}
 		ran = true
-		if err := work(ctx, l); err != nil {
+		err := work(ctx, l)
+		if state.interruption = interruptionOf(ctx, l); err != nil {
 			return err
 		} else if err := l.Err(); err != nil {
 			return err
+		} else if state.interruption != nil {
+			return state.interruption
 		}
 		state.isRecording = true
 		return j.recordWhileHeld(l)
@@ -60,6 +65,11 @@ func (c *Client) once(ctx context.Context, name string, j job, work Work, option
 	l, err := c.Lock(ctx, name, forWork(options)...)
 	if err != nil {
 		return false, err
+	}
+	for _, outer := range heldIn(ctx) {
+		if outer.term != nil && outer.term.beginJob() {
+			defer outer.term.endJobs(1)
+		}
 	}
 	if !c.isNamed() {
 		err = c.runWork(ctx, l, state, run)

@@ -125,10 +125,12 @@ type claimSpec struct {
 
 	overdueAfter *time.Duration
 	isForWork    bool
+	isCampaign   bool
+	begun        time.Time // When the call began.
 }
 
 func newClaimSpec(resources []Resource, options []LockOption) (*claimSpec, error) {
-	spec := &claimSpec{resources: slices.Clone(resources), fields: map[string]any{}}
+	spec := &claimSpec{resources: slices.Clone(resources), fields: map[string]any{}, begun: time.Now()}
 	for _, option := range options {
 		option(spec)
 	}

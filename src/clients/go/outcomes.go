@@ -17,10 +17,11 @@ func (t *termination) Error() string { return t.detail }
 
 // workRun is one run of a Work function.
 type workRun struct {
-	key         string // Of a run-once job.
-	isTerm      bool
-	isSkipped   bool
-	isRecording bool // The work has succeeded under a valid hold.
+	key          string // Of a run-once job.
+	isTerm       bool
+	isSkipped    bool
+	isRecording  bool  // The work has succeeded under a valid hold.
+	interruption error // See interruptionOf.
 }
 
 // outcomeOf returns the outcome and its cause, or empty strings if there is nothing to report. loss is the lock's error at the end.
@@ -54,6 +55,9 @@ func (run *workRun) reporting(work Work) Work {
 		err = errPanicked
 		defer func() {
 			loss := l.Err()
+			if loss == nil {
+				loss = run.interruption
+			}
 			outcome, cause := outcomeOf(*run, loss, err, ctx.Err() != nil)
 			l.report(outcome, cause, run.key)
 		}()

@@ -77,7 +77,7 @@ func (n *nodes) retry(ctx context.Context, r request) (response, error) {
 			return response{verdict: final, status: http.StatusGone, Code: "session-expired", Detail: replacedDetail}, replacedError()
 		}
 		if !n.takeSlot(ctx, r, &state) {
-			return response{}, state.giveUp(ctx)
+			return response{}, n.giveUp(ctx, &state)
 		}
 		origin := next
 		if next = ""; origin == "" {
@@ -88,7 +88,7 @@ func (n *nodes) retry(ctx context.Context, r request) (response, error) {
 		n.returnSlot(r, result.verdict == final)
 		switch {
 		case err != nil && ctx.Err() != nil:
-			return response{}, state.giveUp(ctx)
+			return response{}, n.giveUp(ctx, &state)
 		case lacksTLS(err) && time.Now().Before(state.end) && n.fallBackToHTTP():
 			continue
 		case result.needsToken && n.replaceToken(ctx, result.token, r.timeout, &state):
@@ -116,7 +116,7 @@ func (n *nodes) retry(ctx context.Context, r request) (response, error) {
 		failure := state.failure
 		n.lastFailure.Store(&failure)
 		if time.Until(state.end) <= pause || n.isFutile(&state) || !sleep(ctx, pause) {
-			return response{}, state.giveUp(ctx)
+			return response{}, n.giveUp(ctx, &state)
 		}
 	}
 }
@@ -260,7 +260,7 @@ func (n *nodes) isFutile(s *retries) bool {
 	return isAbsent || !n.hasResponded && !mayRecover
 }
 
-func (s *retries) giveUp(ctx context.Context) error {
+func (n *nodes) giveUp(ctx context.Context, s *retries) error {
 	failure := s.failure
 	switch {
 	case failure == nil && ctx.Err() == context.DeadlineExceeded:
@@ -269,7 +269,7 @@ func (s *retries) giveUp(ctx context.Context) error {
 		return context.Cause(ctx)
 	case failure == nil:
 		failure = errors.New("earlier requests got no response")
-	case !s.hasListener:
+	case !s.hasListener && n.areDevEndpoints():
 		failure = fmt.Errorf("%w; start a cluster with `holdfast dev`, or list its nodes in HOLDFAST_ENDPOINTS", failure)
 	}
 	if ctx.Err() != nil {

@@ -22,6 +22,7 @@ type session struct {
 	renew   chan struct{} // Requests an early renewal.
 
 	isLogging atomic.Bool
+	isFake    bool // Every request succeeds without being sent. See newFakeLock.
 
 	mutex       sync.Mutex
 	lease       lease
@@ -93,6 +94,9 @@ func (c *Client) startSession(id string, cluster *identity, sent time.Duration, 
 
 // request sends a request that only the session's own cluster may serve.
 func (s *session) request(ctx context.Context, r request) (response, error) {
+	if s.isFake {
+		return response{}, nil
+	}
 	r.cluster = s.cluster
 	return s.client.nodes.request(ctx, r)
 }
@@ -153,6 +157,9 @@ func (s *session) end(why error) {
 }
 
 func (s *session) endLocked(why error) {
+	if s.ctx.Err() == nil && why != errReleasedAll {
+		s.client.reportState(StateLost)
+	}
 	s.cancel(why)
 	for l := range s.locks {
 		l.lose(context.Cause(s.ctx))
@@ -195,6 +202,12 @@ func (s *session) checkDeadlines() time.Duration {
 	}
 	// At most a second, because timers do not advance while the machine is suspended.
 	next := min(s.lease.until, now+time.Second)
+	if now < s.lease.jeopardyAt {
+		next = min(next, s.lease.jeopardyAt)
+		s.client.reportState(StateHealthy)
+	} else {
+		s.client.reportState(StateJeopardy)
+	}
 	for l := range s.locks {
 		if now >= l.until {
 			l.lose(l.untilCause)

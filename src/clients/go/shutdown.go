@@ -5,13 +5,16 @@ import (
 	"errors"
 	"slices"
 	"sync"
+	"time"
 )
 
 var errShutdownPending = errors.New("the shutdown continues after the work that called it has returned")
 
 // Shutdown drains the client and then closes it. Waits and campaigns end, new calls return ErrClosed, and the context of each leader ends.
 // All locks stay valid and renewed until they are unlocked, and a call whose context derives from one of them is still served. Shutdown
-// returns nil once the last lock is released.
+// returns nil once the last lock is released. Stop your server or queue consumer first.
+//
+// A run-once job that is running under a leader's context delays the end of that context, for at most half the time until the deadline.
 //
 // If ctx ends first, Shutdown notifies the remaining holders and returns the context's error. Their locks become available when the session
 // has expired and the lock-delay has passed, even if Close is called afterwards. If Close aborts the shutdown, it returns ErrClosed.
@@ -26,6 +29,13 @@ func (c *Client) Shutdown(ctx context.Context) error {
 	if !isInside && !c.isNested(ctx) {
 		return c.finishShutdown(ctx)
 	}
+	c.BeginShutdown(ctx)
+	return errShutdownPending
+}
+
+// BeginShutdown starts a Shutdown without waiting for it. It uses only the deadline of ctx. Call Shutdown before the process exits.
+func (c *Client) BeginShutdown(ctx context.Context) {
+	c.drain.begin()
 	deadline, hasDeadline := ctx.Deadline()
 	go func() {
 		ctx := context.Background()
@@ -36,10 +46,12 @@ func (c *Client) Shutdown(ctx context.Context) error {
 		}
 		_ = c.finishShutdown(ctx)
 	}()
-	return errShutdownPending
 }
 
 func (c *Client) finishShutdown(ctx context.Context) error {
+	if deadline, ok := ctx.Deadline(); ok {
+		defer time.AfterFunc(time.Until(deadline)/2, c.drain.passHalfway).Stop()
+	}
 	select {
 	case <-c.drain.settled:
 	case <-ctx.Done():
@@ -80,6 +92,9 @@ type drain struct {
 	settled chan struct{} // Closed once result is final.
 	result  error         // Nil if the client has drained, ErrClosed if Close came first, or else the error of Shutdown's context.
 
+	halfway     context.Context // Ends when half of a shutdown's time has passed.
+	passHalfway context.CancelFunc
+
 	mutex     sync.Mutex // No other mutex is acquired under it.
 	count     int
 	isSettled bool
@@ -88,6 +103,7 @@ type drain struct {
 func newDrain() *drain {
 	d := &drain{settled: make(chan struct{})}
 	d.ctx, d.cancel = context.WithCancelCause(context.Background())
+	d.halfway, d.passHalfway = context.WithCancel(context.Background())
 	return d
 }
 

@@ -55,6 +55,26 @@ func TestShutdownWaitsForReleaseAll(t *testing.T) {
 	}
 }
 
+func TestShutdownStopsALeaderBetweenTwoJobs(t *testing.T) {
+	t.Parallel()
+	client := newClient(t, Options{})
+	err := client.Elect(background, t.Name(), "", func(ctx context.Context, _ *Lock) error {
+		_, err := client.Once(ctx, t.Name()+"/job", "k", func(context.Context, *Lock) error {
+			client.BeginShutdown(background)
+			return nil
+		})
+		if err != nil || ctx.Err() == nil {
+			t.Error(err, ctx.Err())
+		}
+		_, err = client.Once(context.WithoutCancel(ctx), t.Name()+"/job", "cleanup", func(context.Context, *Lock) error { return nil })
+		return err
+	})
+	if note := mustLock(t, newClient(t, Options{}), t.Name()+"/job").Note(); !errors.Is(err, ErrClosed) || note != "cleanup" {
+		t.Error(err, note)
+	}
+	check(t, client.Shutdown(background))
+}
+
 func TestMaxWaitLimitsOnlyTheWait(t *testing.T) {
 	t.Parallel()
 	client := newClient(t, Options{})

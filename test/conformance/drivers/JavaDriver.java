@@ -37,7 +37,7 @@ import java.util.function.UnaryOperator;
 final class JavaDriver {
   private static final String FEATURES = "shared permits slots several notes once named max-hold elections changes "
       + "deadlock cancel check crowd position failover tls invalid clock callbacks break inspect supplier "
-      + "shutdown refresh outcomes";
+      + "shutdown refresh outcomes measure interrupts";
 
   private static final Map<Object, JavaDriver> CALLS = new ConcurrentHashMap<>();
   private static volatile Holdfast client;
@@ -159,7 +159,12 @@ final class JavaDriver {
       wanted = wanted.overdueAfter(duration("overdueAfterMs"));
     }
     Job<ExecutionException> job = this::runJob;
-    if (string("via").equals("elect")) {
+    if (request.containsKey("leads")) {
+      client.elect(string("leads"), "value", term -> {
+        client.once(LockRequest.of(string("name")), "k", job);
+        Thread.sleep(Long.MAX_VALUE);
+      });
+    } else if (string("via").equals("elect")) {
       client.elect(string("name"), "value", job);
     } else if (string("via").equals("once")) {
       client.once(wanted, request.containsKey("key") ? string("key") : "k", job);
@@ -191,7 +196,9 @@ final class JavaDriver {
     if (Boolean.TRUE.equals(request.get("fails"))) {
       throw new IllegalStateException("The work failed.");
     } else if (request.containsKey("inner")) {
-      client.withLock(LockRequest.of(string("inner")), inner -> null);
+      Callable<Void> task = () -> client.withLock(LockRequest.of(string("inner")), inner -> null);
+      client.holders(string("inner")); // A call on the function's own thread needs no wrapper.
+      Executors.newCachedThreadPool().submit(held.wrap(task)).get();
     }
   }
 
@@ -218,6 +225,8 @@ final class JavaDriver {
   private Map<String, ?> open() {
     var builder = Holdfast.builder().ttl(duration("ttlMs"))
         .timeout(request.containsKey("timeoutMs") ? duration("timeoutMs") : Duration.ofSeconds(30))
+        .callListener(call -> JsonLines.write(Map.of("event", "call", "name", call.name(), "outcome", call.outcome())))
+        .stateListener(state -> JsonLines.write(Map.of("event", "state", "state", state.name().toLowerCase())))
         .waitFailedListener(wait -> JsonLines.write(Map.of("event", "wait-failed", "name", wait.name())));
     if (request.containsKey("tokenFile")) {
       builder.tokenSupplier(this::readToken);

@@ -15,7 +15,8 @@ from holdfast import Holdfast, LockLost, NotAcquired, NotRecorded
 
 FEATURES = (
     "shared permits slots several notes once named max-hold elections changes deadlock cancel check crowd "
-    "position failover tls clock invalid callbacks break inspect supplier shutdown refresh outcomes"
+    "position failover tls clock invalid callbacks break inspect supplier shutdown refresh outcomes "
+    "measure interrupts"
 )
 
 
@@ -46,6 +47,8 @@ class Driver:
             timeout=seconds(request.get("timeoutMs", 30_000)),
             token=(lambda: supply(request["tokenFile"])) if "tokenFile" in request else None,
             on_wait_failed=lambda failure: emit(event="wait-failed", name=failure.name),
+            on_call=lambda call: emit(event="call", name=call.name, outcome=call.outcome),
+            on_state=lambda state: emit(event="state", state=state),
         )
         if request.get("handlesSigterm"):
             asyncio.get_running_loop().add_signal_handler(
@@ -115,8 +118,27 @@ class Driver:
             async with self.client.lock(request["inner"]):
                 pass
 
+    async def lead_job(self, request):
+        """Uses asyncio, because only there does a term's stop reach a job."""
+
+        async def job(_):
+            emit(event="working", id=request["id"])
+            try:
+                await self.pause(request)
+            except asyncio.CancelledError:
+                emit(event="signaled", id=request["id"])
+                await self.pause(request)
+
+        async def lead(term):
+            await self.client.once_async(request["name"], "k", job)
+            await term.lost
+
+        await self.client.elect_async(request["leads"], lead)
+
     async def work(self, request):
         """Uses the blocking API, each call on a thread of its own."""
+        if "leads" in request:
+            return await self.lead_job(request)
         loop, resumed = asyncio.get_running_loop(), threading.Event()
         self.resumed[request["id"]] = resumed
 
@@ -134,8 +156,10 @@ class Driver:
             self.watchers.append(asyncio.run_coroutine_threadsafe(report_signal(hold), loop))
             (hold.lost if request.get("failsOnSignal") else resumed).wait()
             if "inner" in request:
-                with self.client.lock(request["inner"]):
-                    pass
+                self.client.holders(request["inner"])  # A call on the block's own thread needs no wrapper.
+                ThreadPoolExecutor(1).submit(
+                    hold.wrap(self.client.lock(request["inner"])(lambda: None))
+                ).result()
             if request.get("fails") or request.get("failsOnSignal"):
                 raise OSError("the work failed")
 

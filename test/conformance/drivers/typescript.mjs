@@ -6,7 +6,7 @@ const { createHoldfast } = await import(process.env.CONFORMANCE_LIBRARY ?? "../.
 
 const features =
   `shared permits slots several notes once named max-hold elections changes deadlock cancel check crowd
-  position failover tls clock invalid callbacks break inspect supplier shutdown refresh outcomes`.split(
+  position failover tls clock invalid callbacks break inspect supplier shutdown refresh outcomes measure`.split(
     /\s+/,
   );
 
@@ -42,6 +42,8 @@ const operations = {
       maxStallMs: setsClock ? 0 : undefined,
       token: tokenFile && (() => supply(tokenFile)),
       onWaitFailed: ({ name }) => emit({ event: "wait-failed", name }),
+      onCall: ({ name, outcome }) => emit({ event: "call", name, outcome }),
+      onState: (state) => emit({ event: "state", state: state === "unknown" ? "lost" : state }),
     });
     if (handlesSigterm) process.once("SIGTERM", () => holdfast.shutdown().then(() => process.exit()));
     return { features };
@@ -75,6 +77,7 @@ const operations = {
     closes,
     shutsDown,
     inner,
+    leads,
     fails,
     failsOnSignal,
     maxHoldMs,
@@ -91,7 +94,9 @@ const operations = {
       if (fails || failsOnSignal) throw new Error("the work failed");
     };
     const options = { maxHoldMs, overdueAfterMs };
-    if (via === "once") await holdfast.once(name, key, options, work);
+    if (leads !== undefined)
+      await holdfast.elect(leads, (term) => holdfast.once(name, key, work).then(() => aborted(term.signal)));
+    else if (via === "once") await holdfast.once(name, key, options, work);
     else await (via === "elect" ? holdfast.elect(name, work) : holdfast.withLock(name, options, work));
   },
   resume: abort,

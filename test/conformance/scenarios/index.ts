@@ -8,6 +8,7 @@ import { input } from "./input.ts";
 import { inspection } from "./inspection.ts";
 import { loss } from "./loss.ts";
 import { lostResponses } from "./lost-responses.ts";
+import { measuring } from "./measuring.ts";
 import { otherClusters } from "./other-clusters.ts";
 import { outages } from "./outages.ts";
 import { outcomes } from "./outcomes.ts";
@@ -31,6 +32,7 @@ export const scenarios: readonly Scenario[] = [
   ...features,
   ...outcomes,
   ...inspection,
+  ...measuring,
   ...input,
   ...credentials,
 ];

@@ -97,6 +97,43 @@ export const shutdown: readonly Scenario[] = [
     },
   },
   {
+    title: "lets a leader's job finish during a shutdown, and stops other leaders at once",
+    needs: ["shutdown"],
+    async run(scene) {
+      const { client } = await scene.client();
+      const job = await startWork(scene, client, "once", { leads: scene.name("leader") });
+      const other = await startWork(scene, client, "elect");
+
+      const call = client.send("shutdown", patient);
+
+      await scene.untilEvent(client, other, "signaled");
+      await expectStillHeld(scene, scene.name("leader"));
+      for (const { id } of [job, other]) await client.call("resume", { hold: id });
+      expect((await succeeded(call))["drained"]).toBe(true);
+      expect(client.eventsOf(job)).toMatchObject([{ event: "working" }]);
+      expect(await isRecorded(scene)).toBe(true);
+    },
+  },
+  ...[false, true].map(
+    (isLost): Scenario => ({
+      title: `interrupts a leader's job ${isLost ? "whose term is lost during" : "halfway through"} a shutdown, and does not record it`,
+      needs: ["interrupts"],
+      async run(scene) {
+        const { client } = await scene.client({ ttlMs: 2 * shortTtlMs });
+        const job = await startWork(scene, client, "once", { leads: scene.name("leader") });
+        const { claimId } = await scene.operator.holderOf(scene.name("leader"));
+
+        const call = client.send("shutdown", isLost ? patient : { timeoutMs: 12_000 });
+        if (isLost) await scene.operator.request("POST", `claims/${claimId}:revoke`, { reason: "test" });
+
+        await scene.untilEvent(client, job, "signaled");
+        await client.call("resume", { hold: job.id });
+        expect((await succeeded(call))["drained"]).toBe(true);
+        expect(await isRecorded(scene)).toBe(false);
+      },
+    }),
+  ),
+  {
     title: "aborts a shutdown when it is closed",
     needs: ["shutdown"],
     async run(scene) {

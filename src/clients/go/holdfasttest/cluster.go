@@ -1,4 +1,4 @@
-// Package holdfasttest starts a Holdfast cluster for a test.
+// Package holdfasttest starts a Holdfast cluster for a test, or fakes a lock without one.
 package holdfasttest
 
 import (

@@ -12,7 +12,7 @@ from ._changes import Holder, Leader
 from ._client import Holdfast
 from ._concurrency import AwaitableEvent
 from ._errors import HoldfastError, LockLost, NotAcquired, NotRecorded
-from ._events import FailedWait, LockEvent
+from ._events import CallEvent, FailedWait, LockEvent, SessionState
 from ._health import Health
 from ._hold import Hold, Revocation
 from ._lock import Lock as Lock
@@ -22,6 +22,7 @@ from ._version import __version__ as __version__
 # Without Lock, so that `import *` does not shadow threading.Lock.
 __all__ = [
     "AwaitableEvent",
+    "CallEvent",
     "FailedWait",
     "Health",
     "Hold",
@@ -35,4 +36,5 @@ __all__ = [
     "NotRecorded",
     "OnceResult",
     "Revocation",
+    "SessionState",
 ]

@@ -292,7 +292,7 @@ class Acquisition:
             session.end(session_ended(body))
             return 0
         if code == "max-hold":  # It elapsed before the grant arrived.
-            raise lost_error(name, MAX_HOLD.message)
+            raise lost_error(name, MAX_HOLD.message, body)
         if status == 422 and "/waitMs" in str(body.get("errors")):
             if self._deadline == math.inf and self._wait_max == _WAIT_SECONDS_MAX:
                 settings = session.nodes.request("GET", "/v1/cluster")[1].get("settings", {})

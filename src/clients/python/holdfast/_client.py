@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import _thread
 import asyncio
 import atexit
 import contextlib
@@ -36,7 +37,7 @@ from ._arguments import (
 from ._changes import ChangeSource, Holder, Leader, LeaderSource
 from ._concurrency import is_held_by_caller, run_in_thread
 from ._errors import HoldfastError, Json, lost_earlier_error, rejection_error
-from ._events import FailedWait, Hook, Hooks
+from ._events import CallEvent, FailedWait, Hook, Hooks, SessionState
 from ._fork import PerProcess, in_child
 from ._health import Health, check_health
 from ._hold import Hold, enclosing_blocks, registry
@@ -46,7 +47,8 @@ from ._once import Job, OnceResult
 from ._owners import Caller, current_caller
 from ._runtime import Lifecycle, Runtime, closed_error
 from ._session import Session
-from ._shutdown import holds_in_use, is_needed_by_work, stop_waits_and_terms, wait_until
+from ._shutdown import deadlines_after, holds_in_use, is_needed_by_work, stop_waits_and_terms, wait_until
+from ._term_jobs import TermJob
 
 T = TypeVar("T")
 
@@ -82,6 +84,8 @@ class Holdfast:
         metadata: Mapping[str, str] | None = None,
         on_lock: Hook | None = None,
         on_wait_failed: Callable[[FailedWait], object] | None = None,
+        on_call: Callable[[CallEvent], object] | None = None,
+        on_state: Callable[[SessionState], object] | None = None,
     ) -> None:
         for argument, value in (
             ("label", label),
@@ -89,23 +93,25 @@ class Holdfast:
             ("as_", as_),
         ):
             check_type(argument, value, str, "a string")
-        if on_lock is not None and (not callable(on_lock) or inspect.iscoroutinefunction(on_lock)):
-            raise TypeError("on_lock must be a synchronous function that takes a LockEvent")
-        if on_wait_failed is not None and (
-            not callable(on_wait_failed) or inspect.iscoroutinefunction(on_wait_failed)
+        for argument, hook, event in (
+            ("on_lock", on_lock, "LockEvent"),
+            ("on_wait_failed", on_wait_failed, "FailedWait"),
+            ("on_call", on_call, "CallEvent"),
+            ("on_state", on_state, "SessionState"),
         ):
-            raise TypeError("on_wait_failed must be a synchronous function that takes a FailedWait")
+            if hook is not None and (not callable(hook) or inspect.iscoroutinefunction(hook)):
+                raise TypeError(f"{argument} must be a synchronous function that takes a {event}")
         nodes = self._nodes = Nodes(endpoints, token, ca, seconds("timeout", timeout))
         name = self._name = as_ or None
         lifecycle = self._lifecycle = Lifecycle()
-        self._hooks = Hooks(on_lock, on_wait_failed)
+        self._hooks = Hooks(on_lock, on_wait_failed, on_call)
         common = {
             "lockDelayMs": milliseconds("lock_delay", lock_delay),
             "label": label or _default_label(name),
             "metadata": metadata_field(metadata),
         }
         fields = without_none({**common, "ttlMs": milliseconds("ttl", ttl)})
-        self._runtime = PerProcess(lambda: Runtime(nodes, fields, name, lifecycle))
+        self._runtime = PerProcess(lambda: Runtime(nodes, fields, name, lifecycle, on_state))
         # A named holder's `once` takes its guard lock in a session that no other process shares.
         self._guard_runtime = PerProcess(lambda: Runtime(nodes, without_none(common), None, lifecycle))
 
@@ -202,13 +208,13 @@ class Holdfast:
     ) -> OnceResult[T]:
         job, started, workers = Job(key), time.monotonic(), self._runtime.get().workers
         lock = self.lock(normalize("name", name), wait, max_hold=max_hold, overdue_after=overdue_after)
-        async with lock as hold, contextlib.AsyncExitStack() as stack:
+        async with TermJob() as term_job, lock as hold, contextlib.AsyncExitStack() as stack:
             if self._name is not None:
                 hold._depend_on(await stack.enter_async_context(self._guard(hold, wait, started)))
             if not await workers.submit(lambda: job.is_due(hold)).result():
                 return OnceResult(False, None, hold.note)
             hold.check()
-            result = check_finished(await work(hold), "Await it inside the work.")
+            result = check_finished(await term_job.run(hold, work), "Await it inside the work.")
             await workers.submit(lambda: job.record(hold)).finish()
             return OnceResult(True, result, hold.note)
 
@@ -255,7 +261,7 @@ class Holdfast:
         """Reports whether a node responds within two seconds and knows a leader. Does not raise."""
         return (
             Health(False, "the client is closed")
-            if self._lifecycle.draining.is_set()
+            if self._lifecycle.is_draining
             else check_health(self._nodes)
         )
 
@@ -294,8 +300,18 @@ class Holdfast:
     async def release_all_async(self) -> None:
         await run_in_thread(self.release_all).finish()
 
+    def begin_shutdown(self, timeout: Duration | None = 30) -> None:
+        """Starts a `shutdown` without waiting for it. Safe in a signal handler, even under gevent."""
+        deadlines = deadlines_after(seconds("timeout", timeout))
+        self._lifecycle.is_draining = True
+        # Unlike `Thread.start`, this takes no mutex and does not wait for the thread.
+        with contextlib.suppress(RuntimeError):  # Without a thread, a later `shutdown` drains the client.
+            _thread.start_new_thread(self._drain, deadlines)
+
     def shutdown(self, timeout: Duration | None = 30) -> bool:
-        """Drains the client, and then closes it. Use it for SIGTERM. A `timeout` of None is unlimited.
+        """Drains the client, and then closes it. A `timeout` of None is unlimited.
+
+        Stop your server or queue consumer first. In a signal handler, use `begin_shutdown`.
 
         Waits and campaigns end, `lost` is set on leaders' terms, and new calls are rejected unless they are
         inside a `with` block. All other holds stay valid. Returns True once they are released. It does not
@@ -306,19 +322,17 @@ class Holdfast:
         and the session is left to expire.
         """
         thread = threading.get_ident()
-        return self._begin_shutdown(timeout, lambda caller: caller.thread == thread)()
+        return self._start_drain(timeout, lambda caller: caller.thread == thread)()
 
     async def shutdown_async(self, timeout: Duration | None = 30) -> bool:
         """Like `shutdown`, but does not wait for the calling task's own holds."""
         task = asyncio.current_task()
-        return await run_in_thread(self._begin_shutdown(timeout, lambda caller: caller.task is task)).result()
+        return await run_in_thread(self._start_drain(timeout, lambda caller: caller.task is task)).result()
 
-    def _begin_shutdown(
-        self, timeout: Duration | None, is_own: Callable[[Caller], bool]
-    ) -> Callable[[], bool]:
+    def _start_drain(self, timeout: Duration | None, is_own: Callable[[Caller], bool]) -> Callable[[], bool]:
         """Starts to drain, and returns a function that waits for the result."""
-        lifecycle, limit = self._lifecycle, seconds("timeout", timeout)
-        deadline = math.inf if limit is None else time.monotonic() + limit
+        lifecycle = self._lifecycle
+        halfway, deadline = deadlines_after(seconds("timeout", timeout))
         own = [hold for hold in holds_in_use(lifecycle) if hold._caller and is_own(hold._caller)]
         own += enclosing_blocks(lifecycle)
         # A signal handler may have interrupted a release, which continues only after it returns.
@@ -326,16 +340,16 @@ class Holdfast:
         is_releasing = any(is_own(caller) for each in runtimes for caller in list(each.releasing.values()))
         for hold in own:
             hold._is_closing = True
-        lifecycle.draining.set()
+        lifecycle.begin_draining()
         try:
-            drain = run_in_thread(lambda: self._drain(deadline))
+            drain = run_in_thread(lambda: self._drain(halfway, deadline))
         except RuntimeError:  # The interpreter is exiting, or is out of threads.
             drain = None
 
         def is_last() -> bool:
             holds = holds_in_use(lifecycle)
             if drain is None:
-                stop_waits_and_terms(holds)
+                stop_waits_and_terms(holds, halfway)
             return lifecycle.closed.is_set() or all(hold._is_closing for hold in holds)
 
         def wait() -> bool:
@@ -345,18 +359,19 @@ class Holdfast:
                 wait_until(lambda: is_last() or is_needed_by_work(own, holds_in_use(lifecycle)), deadline)
                 return is_last() and not lifecycle.is_aborted
             if drain is None:
-                self._drain(deadline)
+                self._drain(halfway, deadline)
             else:
                 drain.wait()
             return not lifecycle.is_aborted
 
         return wait
 
-    def _drain(self, deadline: float) -> None:
+    def _drain(self, halfway: float, deadline: float) -> None:
         lifecycle, runtimes = self._lifecycle, (self._runtime.get(), self._guard_runtime.get())
+        lifecycle.begin_draining()
 
         def is_over() -> bool:
-            stop_waits_and_terms(holds_in_use(lifecycle))
+            stop_waits_and_terms(holds_in_use(lifecycle), halfway)
             is_idle = not holds_in_use(lifecycle) and not any(each.is_releasing() for each in runtimes)
             return is_idle or lifecycle.closed.is_set()
 
@@ -386,7 +401,7 @@ class Holdfast:
         lifecycle = self._lifecycle
         if not lifecycle.closed.is_set() and holds_in_use(lifecycle):
             lifecycle.is_aborted = True
-        lifecycle.draining.set()
+        lifecycle.begin_draining()
         lifecycle.closed.set()
         runtimes = self._runtime.get(), self._guard_runtime.get()
         deadline = time.monotonic() + _BLOCKS_SECONDS

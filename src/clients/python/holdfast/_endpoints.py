@@ -12,7 +12,7 @@ from ._classify import Unusable
 from ._errors import HoldfastError
 from ._http import Disconnected, NotHttp
 
-_DEV_ENDPOINTS = [f"http://127.0.0.1:{port}" for port in (7400, 7401, 7402)]
+DEV_ENDPOINTS = [f"http://127.0.0.1:{port}" for port in (7400, 7401, 7402)]
 _EXPIRED_CODE = 10
 _NAME_MISMATCH_CODES = (62, 64)  # OpenSSL's verification errors for a host name and an IP address.
 
@@ -31,7 +31,7 @@ class Addresses:
 
 
 def list_endpoints(endpoints: str | Iterable[str] | None) -> list[str]:
-    given = endpoints or os.environ.get("HOLDFAST_ENDPOINTS") or _DEV_ENDPOINTS
+    given = endpoints or os.environ.get("HOLDFAST_ENDPOINTS") or DEV_ENDPOINTS
     listed = (
         given.split(",") if isinstance(given, str) else list(given) if isinstance(given, Iterable) else None
     )

@@ -43,8 +43,8 @@ class NotRecorded(HoldfastError):
     __module__ = "holdfast"
 
 
-def lost_error(name: str, reason: str) -> LockLost:
-    return LockLost("lock-lost", f"{name} is lost: {reason}")
+def lost_error(name: str, reason: str, problem: Json | None = None) -> LockLost:
+    return LockLost("lock-lost", f"{name} is lost: {reason}", problem)
 
 
 def lost_earlier_error(names: Iterable[str], problem: Json) -> LockLost:

@@ -1,13 +1,17 @@
-"""Reports waits, grants, releases and losses to the `holdfast` logger and to the client's hook."""
+"""Reports the events of locks, calls and sessions to the `holdfast` logger and to the client's hooks."""
 
 from __future__ import annotations
 
+import contextlib
 import dataclasses
 import logging
-from typing import Callable, Literal, NamedTuple
+from typing import Callable, Literal, NamedTuple, TypeVar
 
-from ._errors import Json
+from ._concurrency import Workers
+from ._errors import HoldfastError, Json, NotAcquired
 from ._signals import reraise_if_from_handler
+
+E = TypeVar("E")
 
 logger = logging.getLogger("holdfast")
 logger.addHandler(logging.NullHandler())
@@ -35,12 +39,45 @@ class FailedWait:
     error: BaseException  # What the call raises.
 
 
+@dataclasses.dataclass(frozen=True)
+class CallEvent:
+    """An `acquire`, a `with` block or a `once` has finished."""
+
+    name: str
+    outcome: str  # See "Measuring" in docs/reference/other-languages.md.
+    duration: float  # Seconds, including the wait, and a block's work and release.
+
+
+SessionState = Literal["healthy", "jeopardy", "lost"]
 Hook = Callable[[LockEvent], object]
 
 
 class Hooks(NamedTuple):
     on_lock: Hook | None = None
     on_wait_failed: Callable[[FailedWait], object] | None = None
+    on_call: Callable[[CallEvent], object] | None = None
+
+
+class StateReporter:
+    """Reports changes in order, on a thread of its own, where a slow hook delays no deadline."""
+
+    def __init__(self, hook: Callable[[SessionState], object] | None) -> None:
+        self._hook, self._worker = hook, Workers(1)
+        self._state: SessionState = "healthy"
+
+    def report(self, state: SessionState) -> None:
+        if self._hook is not None and state != self._state:
+            self._state = state
+            with contextlib.suppress(RuntimeError):  # No thread can be started.
+                self._worker.submit(lambda: call_hook("on_state", self._hook, state))
+
+
+def outcome_without_grant(error: BaseException) -> str:
+    if not isinstance(error, HoldfastError):
+        return "cancelled"
+    if isinstance(error, NotAcquired):
+        return "not-acquired"
+    return {"unavailable": "unavailable", "closed": "closed", "lock-lost": "lost"}.get(error.code, "rejected")
 
 
 def emit_failed_wait(hooks: Hooks, failure: FailedWait) -> None:
@@ -56,9 +93,13 @@ def emit(hook: Hook | None, event: LockEvent) -> None:
         logger.warning("%s is lost: %s", event.name, event.reason)
     else:
         logger.debug("%s: %s (fence %s)", event.name, event.kind, event.fence)
+    call_hook("on_lock", hook, event)
+
+
+def call_hook(name: str, hook: Callable[[E], object] | None, event: E) -> None:
     if hook is not None:
         try:
             hook(event)
         except Exception as error:  # A broken hook must not leak or lose a lock.
             reraise_if_from_handler(error)
-            logger.exception("The on_lock hook failed")
+            logger.exception("The %s hook failed", name)

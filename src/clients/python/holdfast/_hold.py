@@ -11,14 +11,14 @@ import time
 import warnings
 import weakref
 from types import FrameType
-from typing import TYPE_CHECKING, Callable, Literal, NamedTuple, Protocol
+from typing import TYPE_CHECKING, Any, Callable, Literal, NamedTuple, Protocol, TypeVar, cast
 
 from ._acquire import Grant
 from ._arguments import Target, name_of, normalize, trim
 from ._clock import now
 from ._concurrency import AwaitableEvent
 from ._errors import Json, expect_success, lost_error
-from ._events import Hooks, LockEvent, emit
+from ._events import CallEvent, Hooks, LockEvent, call_hook, emit
 from ._fork import PerProcess, detect_fork
 from ._loss import CLOSED, NOT_ACQUIRED, RELEASED, Loss
 from ._outcomes import has_term_failed, outcome_of
@@ -27,6 +27,8 @@ from ._pairing import Pair, PairedExit, pair_for
 from ._reports import delivery_of
 from ._runtime import Lifecycle, Runtime
 from ._session import Session
+
+F = TypeVar("F", bound=Callable[..., Any])
 
 registry: Registry[Hold] = Registry()
 
@@ -85,6 +87,10 @@ class Hold:
         self._interrupt: Callable[[], None] | None = None  # Ends the acquire. None once that is over.
         self._enclosing: list[Hold] = []  # The blocks around the acquire, until that is over.
         self._is_asked_to_stop = False  # Whether a shutdown has set `lost`.
+        self._jobs: set[object] = set()  # The jobs that delay the stop of this term.
+        self._is_cancelled = False  # Whether a loss or a shutdown has cancelled the leader of this term.
+        self._interruption: Loss | None = None  # Set if this job was cancelled together with its term.
+        self._call_started: float | None = None  # None unless the call has yet to report its outcome.
         self._is_closing = False  # Whether its holder has called `shutdown`, which must not wait for it.
         self._frame: object = None  # Identifies the frame of the outermost `with` statement.
         # The caller's context, until the release or the loss has been reported. `pop` decides who does so.
@@ -98,6 +104,22 @@ class Hold:
         loss = self._loss()
         if loss is not None:
             raise lost_error(self.name, loss.message)
+
+    def wrap(self, function: F) -> F:
+        """Returns a function that counts as nested in this hold's block, on whichever thread it runs.
+
+        A shutdown still serves its calls: `pool.map(hold.wrap(process), items)`.
+        """
+
+        @functools.wraps(function)
+        def nested(*args: Any, **kwargs: Any) -> Any:
+            token = _entered.set((*_entered.get(), weakref.ref(self)))
+            try:
+                return function(*args, **kwargs)
+            finally:
+                _entered.reset(token)
+
+        return cast(F, nested)
 
     def lose(self, why: str) -> None:
         """Marks the hold as lost. It must still be released."""
@@ -304,7 +326,7 @@ class Hold:
         """Returns what the end of the hold's outermost `with` block reports, if anything."""
         if self._state.is_guard or error_type is GeneratorExit:
             return None
-        loss = self._loss()
+        loss = self._loss() or self._interruption
         if self._state.target.is_campaign:
             return {"outcome": "failed"} if has_term_failed(error_type, loss, self.lost.is_set()) else None
         outcome = outcome_of(error_type, loss, is_job=self._job_key is not None, is_skipped=self._is_skipped)
@@ -328,6 +350,11 @@ class Hold:
             runtime.reporting.add(self)
         self._unregister()
         return Release(self, loss, self._session.give_up(claim, outcome), report)
+
+    def _report_call(self, outcome: str) -> None:
+        started, self._call_started, hook = self._call_started, None, self._state.hooks.on_call
+        if started is not None and hook is not None:
+            call_hook("on_call", hook, CallEvent(self.name, outcome, time.monotonic() - started))
 
     def _report_end(self, loss: Loss | None) -> None:
         try:
@@ -451,6 +478,11 @@ class Release:
 
     def report(self, error_type: object) -> None:
         self._hold._report_end(self._loss)
+        if self._loss is not None:
+            self._hold._report_call("lost")
+        else:  # A block that releases its hold early has no outcome yet.
+            outcome = (self._hold._outcome or {}).get("outcome", "acquired")
+            self._hold._report_call(outcome if self._hold._interruption is None else "failed")
         # An exception from the `with` block is more useful than the loss.
         if self._loss is not None and error_type is None:
             raise lost_error(self._hold.name, self._loss.message)

@@ -209,7 +209,6 @@ class _Connection:
         else:
             stream = self._connect(last[0], last[4], math.inf)
         stream.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-        stream.settimeout(_SLICE_SECONDS)
         if self.tls is None:
             return
         secure = self.tls.wrap_socket(stream, server_hostname=host.rstrip("."), do_handshake_on_connect=False)

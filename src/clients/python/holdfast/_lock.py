@@ -15,7 +15,7 @@ from ._acquire import Acquisition, Pause
 from ._arguments import Target
 from ._concurrency import AwaitableEvent
 from ._errors import HoldfastError, NotAcquired
-from ._events import FailedWait, Hooks, LockEvent, emit, emit_failed_wait
+from ._events import FailedWait, Hooks, LockEvent, emit, emit_failed_wait, outcome_without_grant
 from ._fork import PerProcess, detect_fork
 from ._hold import Hold, LockState, enclosing_blocks, registry
 from ._loss import NOT_ACQUIRED
@@ -202,11 +202,13 @@ class _Call:
         self._lock, self._pair, self._hold = lock, pair, Hold(lock._state)
         self._started, self._has_waited = time.monotonic(), False
         hold, caller, target = self._hold, current_caller(), lock._state.target
+        if not target.is_campaign:
+            hold._call_started = self._started
         if pair is None and target.overdue_after_ms is not None:
             raise TypeError("overdue_after needs a `with` block, because release() reports no outcome")
         enclosing, owner = registry.of(caller), None
         if lock._holder is None and wait != 0:
-            _check_not_nested(lock._state, enclosing)
+            _check_not_nested(hold, enclosing)
         self._frame = frame
         if lock._holder is not None:
             # A wait inside a block that has its own permits uses their owner, because it keeps them.
@@ -232,7 +234,7 @@ class _Call:
 
     def admit(self) -> None:
         """Follows the registration, so that a concurrent shutdown either finds the call or is noticed."""
-        if self._runtime.lifecycle.draining.is_set() and not self._hold._enclosing:
+        if self._runtime.lifecycle.is_draining and not self._hold._enclosing:
             raise closed_error()
 
     def _interrupt(self) -> None:
@@ -268,6 +270,7 @@ class _Call:
         if self._pair is not None:
             self._pair.hold, self._hold._blocks = self._hold, 1
         else:
+            self._hold._report_call("acquired")
             with registry.mutex:
                 self._lock._state.unpaired.append(self._hold)
         self._hold._interrupt, self._hold._enclosing = None, []
@@ -284,6 +287,7 @@ class _Call:
         if self._has_waited and not hold.fence:
             failure = FailedWait(hold.name, time.monotonic() - self._started, error)
             emit_failed_wait(self._lock._state.hooks, failure)
+        hold._report_call(outcome_without_grant(error))
         return needs_release
 
 
@@ -295,12 +299,14 @@ def _has_other_task(caller: Caller) -> bool:
     )
 
 
-def _check_not_nested(state: LockState, enclosing: list[Hold]) -> None:
+def _check_not_nested(wanted: Hold, enclosing: list[Hold]) -> None:
     """A `with` statement on the caller's own stack cannot end while the caller waits."""
+    state = wanted._state
     for hold in enclosing:
         is_in_the_way = hold._state.runtime is state.runtime and hold._state.target.conflicts_with(
             state.target
         )
         if is_in_the_way and hold._frame in stack_of(sys._getframe()) and hold._loss() is None:
             text = f"{state.target.name} was not acquired: an enclosing `with` block holds it"
+            wanted._report_call("not-acquired")
             raise NotAcquired("deadlock", text)

@@ -19,7 +19,7 @@ from ._backoff import DEFAULT_TIMEOUT_SECONDS, REDIRECTS_MAX, backoff_seconds, m
 from ._classify import Reply, Unusable, Verdict
 from ._concurrency import start_thread, submitted_at
 from ._credentials import Credentials
-from ._endpoints import Addresses, explain_failure, lacks_tls, list_endpoints, parse_address
+from ._endpoints import DEV_ENDPOINTS, Addresses, explain_failure, lacks_tls, list_endpoints, parse_address
 from ._errors import HoldfastError, Json
 from ._fork import PerProcess
 from ._http import Pool, Request
@@ -208,8 +208,9 @@ class Nodes:
             is_new = not self._has_responded
             is_absent = may_fail_fast(self._has_responded, self._uses_full_timeout, not is_all_refused)
             if (is_all_refused and is_late) or (is_absent and now - started > 2):
-                remedy = "Start a cluster with `holdfast dev`, or list its nodes in HOLDFAST_ENDPOINTS"
-                text = f"no node is responding ({reason}); tried: {', '.join(known)}. {remedy}"
+                text = f"no node is responding ({reason}); tried: {', '.join(known)}"
+                if set(known).issubset(DEV_ENDPOINTS):
+                    text += ". Start a cluster with `holdfast dev`, or list its nodes in HOLDFAST_ENDPOINTS"
                 raise HoldfastError("unavailable", text)
             if is_late or (is_new and permanently_failed.issuperset(known)):
                 raise HoldfastError(

@@ -8,6 +8,7 @@ from typing import Callable
 
 from ._concurrency import Job, Workers, is_held_by_caller, run_in_thread, submitted_at
 from ._errors import HoldfastError, Json
+from ._events import SessionState, StateReporter
 from ._nodes import Nodes
 from ._owners import Caller
 from ._session import Session
@@ -18,13 +19,25 @@ class Lifecycle:
     """How far a client has got in shutting down."""
 
     def __init__(self) -> None:
-        self.draining = threading.Event()  # Only nested calls are accepted.
+        self.is_draining = False  # Only nested calls are accepted.
+        self.draining = threading.Event()  # Follows `is_draining`. A signal handler cannot safely set it.
         self.closed = threading.Event()  # Implies `draining`.
         self.is_aborted = False  # Whether it was closed while a hold was in use.
 
+    def begin_draining(self) -> None:
+        self.is_draining = True
+        self.draining.set()
+
 
 class Runtime:
-    def __init__(self, nodes: Nodes, fields: Json, name: str | None, lifecycle: Lifecycle) -> None:
+    def __init__(
+        self,
+        nodes: Nodes,
+        fields: Json,
+        name: str | None,
+        lifecycle: Lifecycle,
+        on_state: Callable[[SessionState], object] | None = None,
+    ) -> None:
         self.lifecycle = lifecycle
         self.session: Session | None = None
         self.workers = Workers(REQUESTS_MAX)
@@ -36,6 +49,7 @@ class Runtime:
         self.reporting: set[object] = set()  # The holds that report an outcome before the session is closed.
         self._nodes, self._fields, self._name, self._closed = nodes, fields, name, lifecycle.closed
         self._mutex = threading.RLock()  # A signal handler may call `close`.
+        self._states = StateReporter(on_state)
         self._closing = threading.RLock()
         self._opening: Job[Session] | None = None
 
@@ -66,7 +80,7 @@ class Runtime:
         session = None
         try:
             self._nodes.identity.check()
-            session = Session(self._nodes, self._fields, self._name, self._closed)
+            session = Session(self._nodes, self._fields, self._name, self._closed, self._states)
         finally:
             with self._mutex:
                 self._opening = None

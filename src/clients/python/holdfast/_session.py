@@ -21,6 +21,7 @@ from ._claims import Claim, ClaimPoller
 from ._clock import now
 from ._concurrency import start_thread
 from ._errors import HoldfastError, Json, expect_success
+from ._events import StateReporter
 from ._fork import in_child, inherited_reason
 from ._identity import REPLACED
 from ._lapse import RenewalHistory
@@ -37,8 +38,15 @@ _NOT_RENEWED = "its session was not renewed in time"
 
 
 class Session:
-    def __init__(self, nodes: Nodes, fields: Json, name: str | None, client_closed: threading.Event) -> None:
-        self.name, self._client_closed = name, client_closed
+    def __init__(
+        self,
+        nodes: Nodes,
+        fields: Json,
+        name: str | None,
+        client_closed: threading.Event,
+        states: StateReporter,
+    ) -> None:
+        self.name, self._client_closed, self._states = name, client_closed, states
         self.id = named_session_id(name) if name else str(uuid.uuid4())
         self.end_reason: Loss | None = None
         self.was_released = False  # Whether a process of this named holder has released everything.
@@ -253,6 +261,10 @@ class Session:
                     return
                 # At most a second, because the wait does not count the time that the machine is suspended.
                 wake_at = min(self.lease.until, current + 1)
+                is_healthy = current < self.lease.jeopardy_at
+                self._states.report("healthy" if is_healthy else "jeopardy")
+                if is_healthy:
+                    wake_at = min(wake_at, self.lease.jeopardy_at)
                 for claim in list(self._claims):
                     if current >= claim.until:
                         claim.lose(claim.until_reason)
@@ -335,6 +347,7 @@ class Session:
     def end(self, reason: Loss) -> None:
         """Ends the session in this process, and reports the loss of all its holds."""
         with self._mutex:
+            is_lost = self.end_reason is None and not (self._is_closed or self.is_orphaned)
             self.end_reason = self.end_reason or reason
             for claim in list(self._claims):
                 # The session may outlive the lease, and the cluster may still grant a queued claim.
@@ -342,6 +355,8 @@ class Session:
                     self._unreleased[claim.id] = None
                 claim.lose(self.end_reason)
             self._mutex.notify_all()
+            if is_lost:
+                self._states.report("lost")
         self.nodes.cluster.listeners.pop(self._handle_replacement, None)
         self._stop.set()
         self.poller.stop()

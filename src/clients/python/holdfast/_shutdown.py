@@ -5,6 +5,7 @@ It polls without a mutex, because `shutdown` may run in a signal handler that ha
 
 from __future__ import annotations
 
+import math
 import time
 from typing import Callable
 
@@ -13,6 +14,12 @@ from ._hold import Hold, registry
 from ._runtime import Lifecycle
 
 _POLL_SECONDS = 0.01
+
+
+def deadlines_after(seconds: float | None) -> tuple[float, float]:
+    """Returns the times at which half of a shutdown's timeout, and all of it, will have passed."""
+    start = time.monotonic()
+    return (math.inf, math.inf) if seconds is None else (start + seconds / 2, start + seconds)
 
 
 def holds_in_use(lifecycle: Lifecycle) -> list[Hold]:
@@ -26,15 +33,21 @@ def holds_in_use(lifecycle: Lifecycle) -> list[Hold]:
     ]
 
 
-def stop_waits_and_terms(holds: list[Hold]) -> None:
+def stop_waits_and_terms(holds: list[Hold], halfway: float) -> None:
+    """Running jobs delay the stop of their term until `halfway`."""
     for hold in holds:
         interrupt = hold._interrupt
         if interrupt is not None:
             if not any(each._blocks > 0 for each in hold._enclosing):
                 interrupt()
-        elif hold._state.target.is_campaign and not hold.lost.is_set():
-            hold._is_asked_to_stop = True
-            hold.lost.set()
+        elif hold._state.target.is_campaign and (not hold._jobs or time.monotonic() >= halfway):
+            stop_term(hold)
+
+
+def stop_term(term: Hold) -> None:
+    if not term.lost.is_set():
+        term._is_asked_to_stop = True
+        term.lost.set()
 
 
 def is_needed_by_work(own: list[Hold], holds: list[Hold]) -> bool:

@@ -1,4 +1,4 @@
-"""Starts a temporary cluster with `holdfast dev`, for an application's tests."""
+"""For an application's tests: a temporary cluster from `holdfast dev`, and a hold that needs none."""
 
 from __future__ import annotations
 
@@ -14,9 +14,10 @@ from typing import Iterator, Sequence
 
 from ._arguments import lock_path, normalize
 from ._errors import HoldfastError, expect_success
+from ._fake_hold import FakeHold
 from ._nodes import Nodes
 
-__all__ = ["dev_cluster", "revoke"]
+__all__ = ["FakeHold", "dev_cluster", "revoke"]
 
 _PEER_PORT_OFFSET = 10
 

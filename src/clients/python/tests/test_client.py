@@ -825,6 +825,25 @@ def test_signal_during_release():
     assert h.shutdown()
 
 
+def test_begin_shutdown_returns_to_the_code_that_a_signal_has_interrupted():
+    mutex, started = threading.Lock(), threading.Event()
+    signal.signal(signal.SIGTERM, lambda *_: h.begin_shutdown(None))
+
+    def work(_):
+        started.set()
+        with mutex:
+            pass
+
+    with mutex:
+        job = spawn(h.once, A, "k", work)
+        started.wait()
+        signal.raise_signal(signal.SIGTERM)
+        assert spawn(h.lock(B).acquire).exception().code == "closed"
+    assert job.result().ran
+    h._lifecycle.closed.wait()
+    assert h.shutdown()
+
+
 if __name__ == "__main__":
     scenario = globals()[sys.argv[1]]
     asyncio.run(scenario()) if inspect.iscoroutinefunction(scenario) else scenario()

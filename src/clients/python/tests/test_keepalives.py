@@ -12,7 +12,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-from holdfast import HoldfastError, _keepalive, _session
+from holdfast import HoldfastError, _events, _keepalive, _session
 from holdfast._claims import Claim
 from holdfast._handshakes import Handshake, Handshakes
 from holdfast._http import Pool, Request
@@ -184,7 +184,7 @@ def test_replaces_a_stalled_handshake_of_another_pool():
 def test_explains_a_lapse(monkeypatch):
     with mock_cluster(1) as (nodes, [node]):
         node.status, now, claim = 503, _session.now, Claim("c", is_own=False)
-        session = _session.Session(nodes, {}, "named", threading.Event())
+        session = _session.Session(nodes, {}, "named", threading.Event(), _events.StateReporter(None))
         session.add(claim)
         until(lambda: len(node.renewals) > 1 and session._history.wake_at < math.inf)
         monkeypatch.setattr(_session, "now", lambda: now() + 100)

@@ -106,7 +106,7 @@ describe("shutdown", () => {
     expect(await Promise.all([first, second])).toEqual([false, "done"]);
   });
 
-  it("ends a watch whose poll is in flight", async () => {
+  it("ends an open watch normally, and rejects a new one", async () => {
     const holdfast = setup.client();
     const lock = await holdfast.lock("a");
     const watches = [holdfast.changes("", { since: lock.revision - 1 }), holdfast.observe("a")];
@@ -114,7 +114,8 @@ describe("shutdown", () => {
 
     const shutdown = holdfast.shutdown();
 
-    expect(await pending).toMatchObject(watches.map(() => ({ reason: { code: "closed" } })));
+    expect(await pending).toMatchObject(watches.map(() => ({ value: { done: true } })));
+    await expect(holdfast.changes()[Symbol.asyncIterator]().next()).rejects.toMatchObject({ code: "closed" });
     await lock.release();
     expect(await shutdown).toBe(true);
   });

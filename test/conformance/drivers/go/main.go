@@ -19,7 +19,7 @@ import (
 )
 
 const features = `shared permits slots several notes once named max-hold elections changes deadlock cancel check crowd position failover tls
-invalid clock callbacks break inspect supplier shutdown refresh outcomes`
+invalid clock callbacks break inspect supplier shutdown refresh outcomes measure interrupts`
 
 type fields = map[string]any
 
@@ -29,7 +29,7 @@ type request struct {
 	Name, Key, Value, Prefix   string
 	TTLMs, WaitMs, MaxHoldMs   *int64
 	TimeoutMs, DeadlineMs      *int64
-	Via, TokenFile             string
+	Via, TokenFile, Leads      string
 	Exits, Closes, ShutsDown   bool
 	Fails, FailsOnSignal       bool
 	OverdueAfterMs             *int64
@@ -254,6 +254,10 @@ func optionsOf(r request) holdfast.Options {
 	options.OnWaitFailed = func(_ context.Context, event holdfast.Event) {
 		emit(request{}, fields{"event": "wait-failed", "name": event.Name})
 	}
+	options.OnCall = func(_ context.Context, call holdfast.CallEvent) {
+		emit(request{}, fields{"event": "call", "name": call.Name, "outcome": call.Outcome})
+	}
+	options.OnState = func(state holdfast.State) { emit(request{}, fields{"event": "state", "state": state}) }
 	return options
 }
 
@@ -303,7 +307,13 @@ func work(r request, c *call) error {
 	if r.OverdueAfterMs != nil {
 		options = append(options, holdfast.OverdueAfter(duration(r.OverdueAfterMs)))
 	}
-	if r.Via == "elect" {
+	if r.Leads != "" {
+		return client.Elect(background, r.Leads, "", func(ctx context.Context, _ *holdfast.Lock) error {
+			_, err := client.Once(ctx, r.Name, "k", run)
+			<-ctx.Done()
+			return err
+		})
+	} else if r.Via == "elect" {
 		return client.Elect(background, r.Name, "", run)
 	} else if r.Via == "lock" {
 		return client.WithLock(background, r.Name, run, options...)

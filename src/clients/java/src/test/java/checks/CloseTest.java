@@ -8,6 +8,7 @@ import com.example.holdfast.Hold;
 import com.example.holdfast.Holdfast;
 import com.example.holdfast.HoldfastException;
 import com.example.holdfast.HoldfastLock;
+import com.example.holdfast.Job;
 import com.example.holdfast.LeaderLatch;
 import com.example.holdfast.LockLostException;
 import com.example.holdfast.LockRequest;
@@ -17,6 +18,7 @@ import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.ExecutionException;
+import java.util.logging.Logger;
 import java.util.stream.Collectors;
 import org.junit.Test;
 
@@ -41,10 +43,15 @@ public final class CloseTest extends WithCluster {
     Holdfast own = cluster.client();
     HoldfastLock lock = own.getLock(name);
     lock.lock();
+    StringBuffer log = new StringBuffer();
+    Logger logger = Logger.getLogger("com.example.holdfast");
+    logger.setFilter(record -> log.append(record.getMessage()) != null);
     Checks.elsewhere(() -> {
       own.close();
       return null;
     });
+    logger.setFilter(null);
+    expect(true, log.indexOf(name + "\" of thread") >= 0);
     expect(1, client.holders(name).size());
     expectThrows(LockLostException.class, lock::unlock);
     expect(List.of(), client.holders(name));
@@ -135,6 +142,25 @@ public final class CloseTest extends WithCluster {
     own.releaseAll();
     shutdown.join();
     expect(List.of(), client.holders(name));
+  }
+
+  @Test
+  public void beginShutdownRejectsNewCallsButKeepsHolds() throws Exception {
+    Hold hold = client.acquireAsync(LockRequest.of(uniqueName())).get();
+    client.beginShutdown(Duration.ofHours(1));
+    hold.wrap(() -> client.acquire(uniqueName())).call().close();
+    expect("closed", expectThrows(HoldfastException.class, () -> client.acquire(uniqueName())).code());
+    hold.close();
+    expect(true, client.shutdown());
+  }
+
+  @Test
+  public void aJobThatTheApplicationInterruptsIsRecordedUnlessItOptsOut() throws Exception {
+    LockRequest request = LockRequest.of(uniqueName());
+    Job<RuntimeException> job = hold -> Thread.currentThread().interrupt();
+    expectThrows(InterruptedException.class, () -> client.once(request, "k", Job.failIfInterrupted(job)));
+    expect(List.of(true, true), List.of(client.once(request, "k", job), Thread.interrupted()));
+    expect(false, client.once(request, "k", job));
   }
 
   /** Returns once the client is draining. */

@@ -10,16 +10,21 @@ final class Acquirer {
   private final Threads threads;
   private final Supplier<Consumer<LockEvent>> listeners;
   private final Consumer<FailedWait> waitFailedListener;
+  /** May be null. */
+  private final Consumer<CallEvent> callListener;
   private final PerThread<Owner> owners = new PerThread<>(Owner::new);
 
   private interface Wait<E extends Exception> {
     void await(Acquisition call, Events events) throws E;
   }
 
-  Acquirer(Sessions sessions, Supplier<Consumer<LockEvent>> listeners, Consumer<FailedWait> waitFailedListener) {
+  Acquirer(
+      Sessions sessions, Supplier<Consumer<LockEvent>> listeners, Consumer<FailedWait> waitFailedListener,
+      Consumer<CallEvent> callListener) {
     this.sessions = sessions;
     this.listeners = listeners;
     this.waitFailedListener = waitFailedListener;
+    this.callListener = callListener;
     threads = sessions.cluster.threads;
   }
 
@@ -42,9 +47,9 @@ final class Acquirer {
 
   private <E extends Exception> Hold acquire(
       LockRequest request, Ownership ownership, Activity.Kind kind, Wait<E> wait) throws E {
-    Events events = createEvents(request);
+    Events events = createEvents(request, kind);
     Acquisition call = create(request, ownership, kind);
-    Activity.Entry entry = sessions.cluster.activity.begin(kind, Thread.currentThread());
+    Activity.Entry entry = sessions.cluster.activity.begin(kind, Thread.currentThread(), request);
     Hold hold = null;
     try {
       start(call, entry);
@@ -62,10 +67,10 @@ final class Acquirer {
   }
 
   AcquireFuture<Hold> acquireAsync(LockRequest request, Activity.Kind kind) {
-    Events events = createEvents(request);
+    Events events = createEvents(request, kind);
     AcquireFuture<Hold> future = new AcquireFuture<>();
     Acquisition call = create(request, Ownership.NONE, kind);
-    Activity.Entry entry = sessions.cluster.activity.begin(kind, null);
+    Activity.Entry entry = sessions.cluster.activity.begin(kind, null, request);
     Recovery.Participant caller = why -> {
       if (call.result.isDone()) { // The failure may be that of the callback that would have completed the future.
         threads.callBack(() -> {
@@ -96,8 +101,9 @@ final class Acquirer {
     }
   }
 
-  private Events createEvents(LockRequest request) {
-    return new Events(listeners.get(), waitFailedListener, request);
+  private Events createEvents(LockRequest request, Activity.Kind kind) {
+    Consumer<CallEvent> calls = kind == Activity.Kind.CAMPAIGN ? null : callListener;
+    return new Events(listeners.get(), waitFailedListener, calls, request);
   }
 
   private Acquisition create(LockRequest request, Ownership ownership, Activity.Kind kind) {

@@ -11,6 +11,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Predicate;
+import java.util.stream.Collectors;
 
 /**
  * The acquiring calls of one client, each from before its request until after its release. Decides which are admitted
@@ -45,7 +46,13 @@ final class Activity {
 
   final class Entry {
     final Kind kind;
+    /** Null unless a leader works under the hold. */
+    volatile Term term;
 
+    /** Null for a release. */
+    private final LockRequest request;
+    /** The threads that are running a task from {@link Hold#wrap}. */
+    private final List<Thread> helpers = new ArrayList<>();
     private final boolean isNested;
     /** A thread that passes overlapping holds to workers would otherwise keep a shutdown from ever finishing. */
     private final boolean admitsNested;
@@ -54,7 +61,8 @@ final class Activity {
     private boolean isWorking;
     private Runnable stop;
 
-    private Entry(Kind kind, Thread thread) {
+    private Entry(Kind kind, Thread thread, LockRequest request) {
+      this.request = request;
       this.kind = kind;
       this.thread = thread;
       isNested = kind != Kind.CAMPAIGN && isNested();
@@ -65,13 +73,30 @@ final class Activity {
     void workOn(Thread next) {
       synchronized (Activity.this) {
         if (isWorking) {
-          working.computeIfPresent(thread, (key, count) -> count > 1 ? count - 1 : null);
+          endWork(thread);
         }
         isWorking = next != null && admitsNested && entries.contains(this);
         if (isWorking) {
           working.merge(next, 1, Integer::sum);
         }
         thread = next;
+      }
+    }
+
+    void addHelper() {
+      synchronized (Activity.this) {
+        if (entries.contains(this)) {
+          helpers.add(Thread.currentThread());
+          working.merge(Thread.currentThread(), 1, Integer::sum);
+        }
+      }
+    }
+
+    void removeHelper() {
+      synchronized (Activity.this) {
+        if (helpers.remove(Thread.currentThread())) {
+          endWork(Thread.currentThread());
+        }
       }
     }
 
@@ -108,6 +133,9 @@ final class Activity {
 
     private boolean remove() {
       workOn(null);
+      while (!helpers.isEmpty()) {
+        endWork(helpers.remove(helpers.size() - 1));
+      }
       if (stopping.getCount() == 0) {
         Activity.this.notifyAll();
       }
@@ -116,8 +144,8 @@ final class Activity {
   }
 
   /** The thread may be null. A call that will be rejected does not count, or its retries could starve a shutdown. */
-  synchronized Entry begin(Kind kind, Thread thread) {
-    Entry entry = new Entry(kind, thread);
+  synchronized Entry begin(Kind kind, Thread thread, LockRequest request) {
+    Entry entry = new Entry(kind, thread, request);
     if (entry.isNested || stopping.getCount() > 0) {
       entries.add(entry);
     }
@@ -126,7 +154,7 @@ final class Activity {
 
   /** Counts a release that has no hold of its own. A shutdown admits it and waits for it. */
   synchronized Entry beginRelease() {
-    Entry entry = new Entry(Kind.HOLD, null);
+    Entry entry = new Entry(Kind.HOLD, null, null);
     if (!isClosed) {
       entries.add(entry);
     }
@@ -173,6 +201,18 @@ final class Activity {
     actions.forEach(Runnable::run);
   }
 
+  synchronized List<Term> terms() {
+    return entries.stream().map(entry -> entry.term).filter(term -> term != null).collect(Collectors.toList());
+  }
+
+  /** Describes the holds without a function that other live threads have acquired. */
+  synchronized List<String> describeOpenHolds() {
+    return entries.stream()
+        .filter(entry -> !entry.kind.runsFunction() && !isUnattended(entry))
+        .map(entry -> "Lock \"" + entry.request + "\" of thread \"" + entry.thread.getName() + "\"")
+        .collect(Collectors.toList());
+  }
+
   /** Stops counting the holds that {@link Holdfast#close} does not wait for. */
   synchronized void beginClose() {
     isClosed = true;
@@ -204,6 +244,10 @@ final class Activity {
     }
   }
 
+  private void endWork(Thread thread) {
+    working.computeIfPresent(thread, (key, count) -> count > 1 ? count - 1 : null);
+  }
+
   private void dropUnattended() {
     List.copyOf(entries).stream().filter(Activity::isUnattended).forEach(Entry::remove);
   }
@@ -213,6 +257,10 @@ final class Activity {
     Thread thread = entry.thread;
     return !entry.kind.runsFunction()
         && (thread == null || thread == Thread.currentThread() || !thread.isAlive() || isExiting(thread));
+  }
+
+  static boolean isJvmExiting() {
+    return Thread.getAllStackTraces().keySet().stream().anyMatch(Activity::isExiting);
   }
 
   /** A thread in System.exit waits for the shutdown hooks, and never returns. */

@@ -216,7 +216,7 @@ final class Call {
     String why = pendingAt != null ? Response.silent(pendingAt).error().getMessage() : "no node responded in time";
     if (failure != null) {
       String advice = "; start a cluster with `holdfast dev`, or list its nodes in HOLDFAST_ENDPOINTS";
-      why = failure.getMessage() + (hasListener || Transport.isUnresolved(failure) ? "" : advice);
+      why = failure.getMessage() + (hasListener || !Endpoints.DEV.containsAll(cluster.nodes.given) ? "" : advice);
     }
     Throwable cause = failure == null ? null : failure.getCause();
     finish(Response.unavailable("The Holdfast cluster is unavailable: " + why, cause));

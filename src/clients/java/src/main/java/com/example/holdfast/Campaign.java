@@ -48,12 +48,13 @@ final class Campaign {
   /** Throws LockLostException if the term was lost. */
   private void serve(Hold hold) throws InterruptedException, ExecutionException {
     AtomicBoolean hasReturned = new AtomicBoolean();
-    FutureTask<Void> term = new FutureTask<>(() -> {
+    FutureTask<Void> task = new FutureTask<>(() -> {
       lead.run(hold.interruptOnLoss());
       hasReturned.set(true);
       return null;
     });
     try (hold) {
+      Term term = new Term(hold, task);
       CountDownLatch stopped = new CountDownLatch(1); // Thread.join would pin a virtual thread's carrier.
       Thread thread = threads.create("holdfast-leader", () -> {
         try {
@@ -63,15 +64,16 @@ final class Campaign {
         }
       });
       hold.entry.workOn(thread);
-      hold.entry.onShutdown(() -> term.cancel(true));
+      hold.entry.term = term;
+      hold.entry.onShutdown(term::stopAfterJobs);
       thread.start();
       try {
         stopped.await();
-        if (WorkRun.hasTermFailed(!hasReturned.get(), hold.isValid(), term.isCancelled())) {
+        if (WorkRun.hasTermFailed(!hasReturned.get(), hold.isValid(), task.isCancelled())) {
           hold.claim.outcome = Map.of("outcome", "failed");
         }
       } catch (InterruptedException e) {
-        term.cancel(true);
+        task.cancel(true);
         Threads.waitUninterruptibly(0, unlimited -> stopped.await()); // The lock must outlast the work.
         throw e;
       } finally {
@@ -80,9 +82,9 @@ final class Campaign {
     } finally {
       hold.entry.end();
     }
-    if (term.isCancelled()) {
+    if (task.isCancelled()) {
       throw HoldfastException.closed();
     }
-    term.get();
+    task.get();
   }
 }

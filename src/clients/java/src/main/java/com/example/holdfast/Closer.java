@@ -1,5 +1,6 @@
 package com.example.holdfast;
 
+import java.lang.System.Logger.Level;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
@@ -28,14 +29,17 @@ final class Closer {
   }
 
   boolean shutdown(long timeoutMs) {
-    long deadlineNanos = System.nanoTime() + TimeUnit.MILLISECONDS.toNanos(timeoutMs);
-    cluster.threads.execute(() -> clients.forEach(client -> client.admitting.close()));
-    activity.beginShutdown();
-    if (!activity.dependsOnCurrentThread()) {
-      return drain(deadlineNanos);
+    if (activity.dependsOnCurrentThread()) {
+      beginShutdown(timeoutMs);
+      return false;
     }
-    cluster.threads.create("holdfast-shutdown", () -> drain(deadlineNanos)).start();
-    return false;
+    stopAdmitting();
+    return drain(timeoutMs);
+  }
+
+  void beginShutdown(long timeoutMs) {
+    stopAdmitting();
+    cluster.threads.create("holdfast-shutdown", () -> drain(timeoutMs)).start();
   }
 
   void close() {
@@ -43,14 +47,33 @@ final class Closer {
     stop();
     activity.awaitOtherThreads(System.nanoTime() + TimeUnit.MILLISECONDS.toNanos(WORK_MS));
     if (activity.defer(this::finishIdle)) {
+      activity.describeOpenHolds().forEach(Closer::warnStillHeld);
       finish(Sessions::withdrawals);
     } else {
       finishIdle();
     }
   }
 
-  private boolean drain(long deadlineNanos) {
-    activity.awaitDrained(deadlineNanos);
+  private static void warnStillHeld(String hold) {
+    String message = hold + " stays held until it is released or the session expires, because that thread may still "
+        + "be working. Release it before you close the client.";
+    Threads.log(Level.WARNING, message, null);
+    if (Activity.isJvmExiting()) { // The shutdown hook of java.util.logging has removed all handlers by now.
+      System.err.println("holdfast: " + message);
+    }
+  }
+
+  private void stopAdmitting() {
+    cluster.threads.execute(() -> clients.forEach(client -> client.admitting.close()));
+    activity.beginShutdown();
+  }
+
+  private boolean drain(long timeoutMs) {
+    long startNanos = System.nanoTime();
+    long timeoutNanos = TimeUnit.MILLISECONDS.toNanos(timeoutMs);
+    activity.awaitDrained(startNanos + timeoutNanos / 2);
+    activity.terms().forEach(Term::stop);
+    activity.awaitDrained(startNanos + timeoutNanos);
     end.compareAndSet(null, activity.isIdle() ? End.DRAINED : End.TIMED_OUT);
     if (end.get() == End.DRAINED) {
       close();

@@ -4,6 +4,15 @@ package com.example.holdfast;
 public final class DeadlockException extends NotAcquiredException {
   private static final long serialVersionUID = 1;
 
+  /**
+   * Creates an exception for an application's test.
+   *
+   * @param message the message
+   */
+  public DeadlockException(String message) {
+    this("deadlock", message, "");
+  }
+
   DeadlockException(String code, String message, String holder) {
     super(code, "", message, holder);
   }

@@ -6,6 +6,9 @@ import java.util.Set;
 
 /** The endpoint list that the application configured. Each is an origin, and perhaps a path prefix. */
 final class Endpoints {
+  /** The nodes that {@code holdfast dev} starts. */
+  static final List<String> DEV = List.of("http://127.0.0.1:7400", "http://127.0.0.1:7401", "http://127.0.0.1:7402");
+
   final List<String> origins;
   /** The origins to use if the cluster turns out not to use TLS. Null if the client must not fall back. */
   final List<String> plainOrigins;

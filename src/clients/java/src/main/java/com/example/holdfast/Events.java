@@ -9,13 +9,20 @@ import java.util.function.Consumer;
 final class Events {
   private final Consumer<LockEvent> listener;
   private final Consumer<FailedWait> waitFailedListener;
+  private final Consumer<CallEvent> callListener;
   private final LockRequest request;
   private final AtomicBoolean isWaiting = new AtomicBoolean();
   private final AtomicBoolean hasEnded = new AtomicBoolean();
-  private long sinceNanos = System.nanoTime();
+  private final AtomicBoolean hasFinished = new AtomicBoolean();
+  private final long begunNanos = System.nanoTime();
+  private long sinceNanos = begunNanos;
   private long fence;
 
-  Events(Consumer<LockEvent> listener, Consumer<FailedWait> waitFailedListener, LockRequest request) {
+  /** The call listener may be null. */
+  Events(
+      Consumer<LockEvent> listener, Consumer<FailedWait> waitFailedListener, Consumer<CallEvent> callListener,
+      LockRequest request) {
+    this.callListener = callListener;
     this.waitFailedListener = waitFailedListener;
     this.listener = listener;
     this.request = request;
@@ -29,11 +36,20 @@ final class Events {
     }
   }
 
-  /** Reports the end of a wait, if its start was reported. */
+  /** Reports a call without a grant, and the end of its wait if the start was reported. */
   void failed(Throwable cause) {
     if (isWaiting.getAndSet(false)) {
       Duration waited = Duration.ofNanos(System.nanoTime() - sinceNanos);
       report(Level.DEBUG, waitFailedListener, new FailedWait(request.toString(), waited, cause));
+    }
+    finished(CallEvent.outcomeWithoutGrant(cause));
+  }
+
+  /** Reports only the first outcome. */
+  void finished(String outcome) {
+    if (callListener != null && !hasFinished.getAndSet(true)) {
+      Duration duration = Duration.ofNanos(System.nanoTime() - begunNanos);
+      report(Level.DEBUG, callListener, new CallEvent(request.toString(), outcome, duration));
     }
   }
 
@@ -57,7 +73,7 @@ final class Events {
     report(error == null ? Level.DEBUG : Level.WARNING, listener, event);
   }
 
-  private static <T> void report(Level level, Consumer<T> listener, T event) {
+  static <T> void report(Level level, Consumer<T> listener, T event) {
     if (Threads.LOG.isLoggable(level)) {
       Threads.log(level, event.toString(), null);
     }

@@ -3,6 +3,7 @@ package com.example.holdfast;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.concurrent.Callable;
 import java.util.concurrent.CompletableFuture;
 import java.util.stream.Collectors;
 
@@ -18,6 +19,8 @@ public final class Hold implements AutoCloseable {
   final LockRequest request;
   final Notes notes;
   final Activity.Entry entry;
+  /** What a call that runs a function reports after the release, unless the hold is lost. */
+  volatile String callOutcome = "cancelled";
 
   private final Events events;
   private final Cluster cluster;
@@ -39,6 +42,9 @@ public final class Hold implements AutoCloseable {
     Hold hold = new Hold(claim, request, events, entry, new LossNotifier(claim, events, entry));
     events.granted(claim.grant.number("fence"));
     hold.notifier.start();
+    if (!entry.kind.runsFunction()) {
+      events.finished("acquired");
+    }
     return hold;
   }
 
@@ -188,6 +194,25 @@ public final class Hold implements AutoCloseable {
   }
 
   /**
+   * Marks a task for another thread as work under this hold, so that a shutdown still serves its calls while the hold
+   * lasts: {@code pool.submit(hold.wrap(task))}.
+   *
+   * @param <T> the result's type
+   * @param task the task
+   * @return a task that any thread may run
+   */
+  public <T> Callable<T> wrap(Callable<T> task) {
+    return () -> {
+      entry.addHelper();
+      try {
+        return task.call();
+      } finally {
+        entry.removeHelper();
+      }
+    };
+  }
+
+  /**
    * Releases the hold, and waits for the cluster's confirmation, even if the thread is interrupted. If no node responds
    * within the client's timeout, it logs a warning and returns, and the client keeps retrying. It is idempotent.
    *
@@ -220,6 +245,7 @@ public final class Hold implements AutoCloseable {
     }
     HoldfastException error = loss() != null ? loss() : unconfirmed;
     events.ended(error);
+    events.finished(error instanceof LockLostException ? "lost" : callOutcome);
     if (error instanceof LockLostException) {
       if (!lost.isDone()) {
         cluster.threads.callBack(() -> lost.complete((LockLostException) error));
@@ -248,6 +274,10 @@ public final class Hold implements AutoCloseable {
     return thrown;
   }
 
+  boolean hasInterruptedCaller() {
+    return notifier.interrupter.hasInterruptedCaller();
+  }
+
   /** The argument may be null. */
   void guardWith(Hold other) {
     guard = other;
@@ -274,6 +304,9 @@ public final class Hold implements AutoCloseable {
 
   Response send(Request message) {
     check();
+    if (claim.session.isFake) {
+      return new Response(200, claim.grant);
+    }
     Response response = cluster.awaitUninterruptibly(message, claim.session.scope);
     if (response.status == 0) {
       check();

@@ -311,6 +311,9 @@ public final class Holdfast implements AutoCloseable {
    * still make calls. At the deadline, the remaining holds are reported as lost, and their locks become available when
    * the session has expired and the lock-delay has passed.
    *
+   * <p>Stop your server or queue consumer first. A run-once job that is running on a leader's thread delays that
+   * leader's interrupt, for at most half the timeout.
+   *
    * <p>It is idempotent, ignores interrupts, and may be called from a shutdown hook. Inside a function of this client,
    * or under one of its {@link HoldfastLock}s, it returns false immediately and continues in the background.
    *
@@ -319,6 +322,15 @@ public final class Holdfast implements AutoCloseable {
    */
   public boolean shutdown(Duration timeout) {
     return closer.shutdown(Clock.toMillis(timeout));
+  }
+
+  /**
+   * Starts a {@linkplain #shutdown(Duration) shutdown} without waiting for it. Call that method before the JVM exits.
+   *
+   * @param timeout how long the holds may last
+   */
+  public void beginShutdown(Duration timeout) {
+    closer.beginShutdown(Clock.toMillis(timeout));
   }
 
   /**
@@ -333,8 +345,12 @@ public final class Holdfast implements AutoCloseable {
   }
 
   private <E extends Exception> boolean run(Once once, LockRequest request, Job<E> job) throws E, InterruptedException {
-    return this.<Boolean, E>runUnderHold(request, once.note,
-        run -> hold -> unnamed == null ? once.run(hold, run, job) : once.runGuarded(hold, run, unnamed, job));
+    try (Term.JobCall call = new Term.JobCall()) {
+      return this.<Boolean, E>runUnderHold(request, once.note, run -> {
+        Job<E> work = call.protect(job, run);
+        return hold -> unnamed == null ? once.run(hold, run, work) : once.runGuarded(hold, run, unnamed, work);
+      });
+    }
   }
 
   /** The key is that of a run-once job, or null. */

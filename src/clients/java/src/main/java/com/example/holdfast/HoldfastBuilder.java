@@ -14,11 +14,8 @@ import javax.net.ssl.SSLContext;
 
 /** Configures a {@link Holdfast} client. All settings are optional. */
 public final class HoldfastBuilder {
-  /** The nodes that {@code holdfast dev} starts. */
-  private static final String DEV_ENDPOINTS = "http://127.0.0.1:7400,http://127.0.0.1:7401,http://127.0.0.1:7402";
-
   private final Map<String, String> metadata = new HashMap<>();
-  private String endpoints = environment("HOLDFAST_ENDPOINTS").orElse(DEV_ENDPOINTS);
+  private String endpoints = environment("HOLDFAST_ENDPOINTS").orElse(String.join(",", Endpoints.DEV));
   private String token = environment("HOLDFAST_TOKEN").orElse(null);
   private Path tokenFile = environment("HOLDFAST_TOKEN_FILE").map(Path::of).orElse(null);
   private Supplier<String> tokenSupplier;
@@ -31,6 +28,8 @@ public final class HoldfastBuilder {
   private long timeoutMs;
   private Supplier<Consumer<LockEvent>> listeners = () -> event -> {};
   private Consumer<FailedWait> waitFailedListener = wait -> {};
+  private Consumer<CallEvent> callListener;
+  private Consumer<SessionState> stateListener;
 
   HoldfastBuilder() {}
 
@@ -207,6 +206,29 @@ public final class HoldfastBuilder {
   }
 
   /**
+   * Sets the listener for the outcome of each acquiring call, even if it never reached the cluster. Elections and
+   * reentrant locking are not reported. It runs on the calling thread, or on any for an asynchronous call.
+   *
+   * @param listener the listener, which must be thread-safe
+   * @return this builder
+   */
+  public HoldfastBuilder callListener(Consumer<CallEvent> listener) {
+    callListener = Objects.requireNonNull(listener);
+    return this;
+  }
+
+  /**
+   * Sets the listener for when the session enters jeopardy, recovers or is lost.
+   *
+   * @param listener receives the changes in order, on threads of the client
+   * @return this builder
+   */
+  public HoldfastBuilder stateListener(Consumer<SessionState> listener) {
+    stateListener = Objects.requireNonNull(listener);
+    return this;
+  }
+
+  /**
    * Creates the client.
    *
    * @return the client, which has not yet contacted the cluster
@@ -233,7 +255,9 @@ public final class HoldfastBuilder {
     if (!metadata.isEmpty()) {
       fields.put("metadata", Map.copyOf(metadata));
     }
-    return new Acquirer(new Sessions(cluster, fields, holder), listeners, waitFailedListener);
+    boolean isForGuards = holder != named;
+    Sessions sessions = new Sessions(cluster, fields, holder, isForGuards ? null : stateListener);
+    return new Acquirer(sessions, listeners, waitFailedListener, isForGuards ? null : callListener);
   }
 
   /** Avoids InetAddress.getLocalHost(), which can block on a name lookup for seconds. */

@@ -13,6 +13,16 @@ public class HoldfastException extends RuntimeException {
   /** The refinement of the code. */
   private final String reason;
 
+  /**
+   * Creates an exception for an application's test.
+   *
+   * @param code the error code
+   * @param message the message
+   */
+  public HoldfastException(String code, String message) {
+    this(code, "", message, null);
+  }
+
   HoldfastException(String code, String reason, String message, Throwable cause) {
     super(UNPRINTABLE.matcher(message).replaceAll("\ufffd"), cause);
     this.code = code;

@@ -64,6 +64,11 @@ final class Interrupter {
     return wasOurs;
   }
 
+  synchronized boolean hasInterruptedCaller() {
+    Target own = ownTarget();
+    return own != null && !own.isDue;
+  }
+
   private Target ownTarget() {
     for (int i = 0; i < targets.size(); i++) {
       if (targets.get(i).thread == Thread.currentThread()) {

@@ -15,4 +15,21 @@ public interface Job<E extends Exception> {
    * @throws InterruptedException if the thread is interrupted
    */
   void run(Hold hold) throws E, InterruptedException;
+
+  /**
+   * Makes a job fail if it returns while its thread is interrupted, so that {@link Holdfast#once} does not record it.
+   * Use it for a job that stops early when a scheduler or an executor interrupts it.
+   *
+   * @param <E> the job's checked exception
+   * @param job the job, which must restore the interrupt status if it catches InterruptedException
+   * @return a job that throws InterruptedException in that case
+   */
+  static <E extends Exception> Job<E> failIfInterrupted(Job<E> job) {
+    return hold -> {
+      job.run(hold);
+      if (Thread.interrupted()) {
+        throw new InterruptedException("The job was interrupted, and stays due.");
+      }
+    };
+  }
 }

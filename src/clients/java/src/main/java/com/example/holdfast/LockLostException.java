@@ -7,6 +7,15 @@ public final class LockLostException extends HoldfastException {
   /** The cause of the outcome {@code terminated} if the hold was ended on purpose, and otherwise null. */
   final String termination;
 
+  /**
+   * Creates an exception for an application's test.
+   *
+   * @param message the message
+   */
+  public LockLostException(String message) {
+    this(message, null);
+  }
+
   LockLostException(String message, Throwable cause) {
     this(message, cause, null);
   }

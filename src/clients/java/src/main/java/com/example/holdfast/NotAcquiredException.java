@@ -9,6 +9,15 @@ public class NotAcquiredException extends HoldfastException {
   /** The blocker's label, or an empty string. */
   private final String holder;
 
+  /**
+   * Creates an exception for an application's test.
+   *
+   * @param message the message
+   */
+  public NotAcquiredException(String message) {
+    this("locked", "", message, "");
+  }
+
   NotAcquiredException(String code, String reason, String message, String holder) {
     super(code, reason, message, null);
     this.holder = holder;

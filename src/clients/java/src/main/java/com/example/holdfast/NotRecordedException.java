@@ -4,6 +4,15 @@ package com.example.holdfast;
 public final class NotRecordedException extends HoldfastException {
   private static final long serialVersionUID = 1;
 
+  /**
+   * Creates an exception for an application's test.
+   *
+   * @param message the message
+   */
+  public NotRecordedException(String message) {
+    this(message, null);
+  }
+
   NotRecordedException(String message, Throwable cause) {
     super("not-recorded", "", message, cause);
   }

@@ -27,6 +27,10 @@ final class Session {
   final Set<Claim> claims = new HashSet<>();
   /** A named holder's lost claims that {@link Hold#close} has already reported, by ID. */
   final Map<String, Claim> reported = new HashMap<>();
+  /** True for the session of a {@link FakeHold}, which sends nothing. */
+  boolean isFake;
+  /** True if the application itself ends the session. */
+  boolean isGivenUp;
 
   private final String ref;
   private final List<Long> acks = new ArrayList<>();
@@ -111,6 +115,9 @@ final class Session {
       endedBy = why;
       List.copyOf(claims).forEach(claim -> claim.lose(why.getMessage(), why));
       scope.close();
+      if (!isGivenUp) {
+        client.states.report(SessionState.LOST);
+      }
     }
   }
 
@@ -128,6 +135,11 @@ final class Session {
       return;
     }
     long next = Math.min(lease.end, Clock.now() + 1_000);
+    boolean isHealthy = Clock.now() < lease.jeopardyAt;
+    client.states.report(isHealthy ? SessionState.HEALTHY : SessionState.JEOPARDY);
+    if (isHealthy) {
+      next = Math.min(next, lease.jeopardyAt);
+    }
     for (Claim claim : claims) {
       if (claim.deadline() < next && claim.loss() == null && !claim.ended.isDone()) {
         next = claim.deadline();

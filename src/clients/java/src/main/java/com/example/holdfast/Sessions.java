@@ -7,6 +7,7 @@ import java.util.Map;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.BiConsumer;
+import java.util.function.Consumer;
 
 /** Provides a client's current session, and opens one when there is none. Confined to the loop. */
 final class Sessions implements Recovery.Participant {
@@ -22,6 +23,7 @@ final class Sessions implements Recovery.Participant {
   final Scope closing;
   /** Null unless the client is a named holder. */
   final NamedHolder named;
+  final StateReporter states;
 
   private final Map<String, Object> fields;
   private final List<BiConsumer<Session, HoldfastException>> waiting = new ArrayList<>();
@@ -31,11 +33,12 @@ final class Sessions implements Recovery.Participant {
   private CompletableFuture<Void> withdrawals = CompletableFuture.completedFuture(null);
   private CompletableFuture<Void> deletion;
 
-  /** The fields are those of the request that opens a session. */
-  Sessions(Cluster cluster, Map<String, Object> fields, NamedHolder named) {
+  /** The fields are those of the request that opens a session. The listener may be null. */
+  Sessions(Cluster cluster, Map<String, Object> fields, NamedHolder named, Consumer<SessionState> stateListener) {
     this.cluster = cluster;
     this.fields = fields;
     this.named = named;
+    states = new StateReporter(cluster.threads, stateListener);
     scope = new Scope(cluster.threads);
     admitting = new Scope(cluster.threads);
     closing = new Scope(cluster.threads);
@@ -65,6 +68,7 @@ final class Sessions implements Recovery.Participant {
   /** Ends the current session in this client only. */
   void endCurrent(HoldfastException why) {
     if (current != null) {
+      current.isGivenUp = true;
       current.end(why);
     }
   }
@@ -131,6 +135,7 @@ final class Sessions implements Recovery.Participant {
   public void abort(HoldfastException why) {
     if (current != null) {
       List.copyOf(current.claims).forEach(claim -> claim.lose(why.getMessage(), why));
+      states.report(SessionState.LOST);
     }
     waiting.clear();
     withdrawals = CompletableFuture.completedFuture(null);

@@ -226,7 +226,7 @@ final class Transport {
     return hasCause(e, ConnectException.class) || hasCause(e, NoRouteToHostException.class) || isUnresolved(e);
   }
 
-  static boolean isUnresolved(Throwable e) {
+  private static boolean isUnresolved(Throwable e) {
     return hasCause(e, UnknownHostException.class);
   }
 

@@ -4,6 +4,15 @@ package com.example.holdfast;
 public final class UnavailableException extends HoldfastException {
   private static final long serialVersionUID = 1;
 
+  /**
+   * Creates an exception for an application's test.
+   *
+   * @param message the message
+   */
+  public UnavailableException(String message) {
+    this(message, null);
+  }
+
   UnavailableException(String message, Throwable cause) {
     super("unavailable", "", message, cause);
   }

@@ -6,6 +6,8 @@ import java.util.Map;
 /** One run of a function under a hold: starts its monitored job, and reports its outcome. Not for the loop. */
 final class WorkRun {
   Phase phase = Phase.WORKING;
+  /** Set if the client has interrupted the job together with its {@link Term}. */
+  LockLostException interruption;
 
   private final Hold hold;
   private final Cluster cluster;
@@ -54,7 +56,9 @@ final class WorkRun {
 
   /** Leaves the outcome for the release. A named holder's hold continues, so its outcome needs a request. */
   void end(Throwable error) {
-    Map<String, String> fields = new HashMap<>(outcomeOf(phase, hold.loss(), error));
+    hold.callOutcome = outcomeOf(phase, null, error).get("outcome");
+    LockLostException loss = hold.loss();
+    Map<String, String> fields = new HashMap<>(outcomeOf(phase, loss != null ? loss : interruption, error));
     if (key != null) {
       fields.put("jobKey", key);
     }
