@@ -137,3 +137,8 @@ export const overdueAfterMsMax = 400 * 86_400_000;
 
 /** The maximum number of claims that one request can acknowledge. */
 export const acksMax = 64;
+
+export const scheduleLengthMax = 256;
+
+/** How much of a failed attempt's stderr or error message is stored. */
+export const jobErrorBytesMax = 2_048;

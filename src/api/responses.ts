@@ -134,6 +134,7 @@ const ack = {
   description: "The claim has ended. Send this number in the `acks` of the session's next acquire.",
 } as const;
 const standby = { type: "boolean", description: "The claim is a campaign for leadership." } as const;
+const host = { ...text, description: "The label of the session in which the attempt ran." } as const;
 const outcome = { type: "string", enum: jobOutcomes, description: "How the work ended." } as const;
 const cause = {
   ...text,
@@ -716,7 +717,10 @@ export const responseSchemas = {
     {
       name: text,
       state: { type: "string", enum: ["overdue", "failing", "running", "ok"] },
-      overdueAfterMs: count,
+      overdueAfterMs: {
+        ...count,
+        description: "Measured from the last success, or from the schedule's `dueAt`.",
+      },
       overdueAt: { ...wallTime, description: "The job is overdue after this time, unless it succeeds." },
       failures: { ...count, description: "The number of unsuccessful runs since the last success." },
       runs: {
@@ -724,9 +728,56 @@ export const responseSchemas = {
         description: "The most recent runs, newest first. Skips are left out.",
       },
     },
-    { lastSuccessAt: wallTime, lastOutcome: outcome, lastDurationMs: count, runningSince: wallTime },
+    {
+      lastSuccessAt: wallTime,
+      lastOutcome: outcome,
+      lastDurationMs: count,
+      runningSince: wallTime,
+      running: {
+        ...listOf(ref("RunningAttempt")),
+        description: "The latest attempts in progress, newest first. Those of 0.5.0's clients are left out.",
+      },
+      schedule: ref("JobSchedule"),
+    },
   ),
-  JobRun: shape({ outcome, startedAt: wallTime, durationMs: count }, { cause, exitCode: count }),
+  JobSchedule: shape(
+    {
+      expression: text,
+      timeZone: text,
+      dueAt: { ...wallTime, description: "The scheduled time for which the job must succeed next." },
+    },
+    { doneKey: { ...text, description: "The highest key that has succeeded." } },
+  ),
+  RunningAttempt: shape({ attemptId: text, host, startedAt: wallTime }, { jobKey: text }),
+  AttemptStart: shape(
+    {
+      claimId: text,
+      due: {
+        type: "boolean",
+        description: "False if the scheduled time is done. The work must be skipped then.",
+      },
+      warnings: listOf(shape({ code: text, message: text })),
+    },
+    {
+      jobKey: { ...text, description: "With a schedule, the key to record with `:note` after a success." },
+      note: { ...text, description: "With a schedule, the lock's note." },
+    },
+  ),
+  JobRun: shape(
+    { outcome, startedAt: wallTime, durationMs: count },
+    {
+      cause,
+      exitCode: count,
+      attemptId: text,
+      jobKey: text,
+      host,
+      manual: {
+        type: "boolean",
+        description: "True for work under the job's lock that was not declared as the job.",
+      },
+      error: { ...text, description: "The end of the latest unsuccessful run's stderr, if it was kept." },
+    },
+  ),
   Jobs: shape(
     {
       items: listOf(ref("Job")),

@@ -124,6 +124,11 @@ export const routeResponses: Readonly<Record<RouteId, RouteResponses>> = {
   },
   "list-notes": { ok: { 200: "Notes" }, codes: [], by: "read" },
   "remove-notes": { ok: { 200: "RemovedNotes" }, codes: ["config-conflict"], by: "write" },
+  "start-attempt": {
+    ok: { 200: "AttemptStart" },
+    codes: [...sessionCodes, "not-holder", "claim-ended", "claim-lost", "config-conflict", "quota"],
+    by: "write",
+  },
   "start-job": {
     ok: { 200: "Job" },
     codes: [...sessionCodes, "not-holder", "claim-ended", "claim-lost", "config-conflict", "quota"],

@@ -49,6 +49,7 @@ import {
   setTokenBody,
   settingsBody,
   shrinkBody,
+  startAttemptBody,
   startJobBody,
   transferLeadershipBody,
 } from "./schemas.ts";
@@ -361,6 +362,16 @@ export const routes = {
     body: removeNotesBody,
     summary: "Remove the notes that match all given filters, along with their retained job keys",
   },
+  "start-attempt": {
+    method: "POST",
+    needs: "acquire",
+    admission: "ordinary",
+    path: "/v1/claims/{id}",
+    verb: "start-attempt",
+    query: noQuery,
+    body: startAttemptBody,
+    summary: "Start an attempt under a hold, optionally of a monitored or scheduled job",
+  },
   "start-job": {
     method: "POST",
     needs: "acquire",
@@ -369,7 +380,7 @@ export const routes = {
     verb: "start-job",
     query: noQuery,
     body: startJobBody,
-    summary: "Make a held lock a monitored job, and start an attempt",
+    summary: "Make a held lock a monitored job, and start an attempt without an ID",
   },
   "report-job": {
     method: "POST",

@@ -3,6 +3,7 @@
  * always rejected, so a typo never passes silently. Limits that are replicated settings (TTL, wait time,
  * lock-delay, metadata) are checked against those settings, not here. Pure.
  */
+
 import { jobOutcomes, terminationCauses } from "../base/job-outcomes.ts";
 import { roles, tokenNameLengthMax } from "./access.ts";
 import {
@@ -11,6 +12,7 @@ import {
   overdueAfterMsMax,
   overdueAfterMsMin,
   pollMsMax,
+  scheduleLengthMax,
   sessionIdPattern,
 } from "./names.ts";
 import type { Schema, SchemaFields, Value } from "./schema.ts";
@@ -112,26 +114,74 @@ const reportFields = {
     maximum: 255,
     description: "Exit code of the command that ran under the hold, for the history.",
   },
+  error: {
+    type: "string",
+    description: "Why a monitored attempt did not succeed. The job keeps the last 2 KiB, as plain text.",
+  },
+} as const;
+
+const attemptId = {
+  type: "string",
+  pattern: "^[0-9A-Za-z_-]{8,64}$",
+  description: "A random ID that the client chooses when the attempt starts.",
 } as const;
 
 export const releaseBody = object({ sessionId: presentedSessionId, ...reportFields });
 
-export const reportBody = object({ sessionId: presentedSessionId, ...reportFields }, ["outcome"]);
+export const reportBody = object({ sessionId: presentedSessionId, ...reportFields, attemptId }, ["outcome"]);
 
-export const startJobBody = object(
+const overdueBounds = { minimum: overdueAfterMsMin, maximum: overdueAfterMsMax };
+const overdueAfterMs = duration(
+  "The job is overdue once it has had no success for this long.",
+  overdueBounds,
+);
+const step = {
+  type: "boolean",
+  description: "The attempt ends with `:report`. If the hold ends first, it has not succeeded.",
+} as const;
+
+const schedule = object(
+  {
+    expression: { type: "string", maxLength: scheduleLengthMax, description: "A cron expression." },
+    timeZone: { type: "string", maxLength: 64, description: "An IANA time zone." },
+    startedAtMs: {
+      type: "integer",
+      description: "When the run started, before it waited for the lock, in Unix milliseconds.",
+    },
+    timeZoneDefaulted: {
+      type: "boolean",
+      description: "Rejects the start if the job has another time zone.",
+    },
+    dueWithinMs: duration(
+      "How long after a scheduled time the job is overdue. Default: the claim's `maxHoldMs`, or an hour.",
+      overdueBounds,
+    ),
+    rerun: { type: "boolean", description: "Makes the attempt due even if its scheduled time is done." },
+  },
+  ["expression", "timeZone", "startedAtMs"],
+);
+
+export const startAttemptBody = object(
   {
     sessionId: presentedSessionId,
-    overdueAfterMs: duration("The job is overdue once it has had no success for this long.", {
-      minimum: overdueAfterMsMin,
-      maximum: overdueAfterMsMax,
-    }),
-    step: {
-      type: "boolean",
-      description: "The attempt ends with `:report`. If the hold ends first, it has not succeeded.",
+    attemptId,
+    step,
+    leaseRef: {
+      type: "string",
+      pattern: "^[0-9a-f]{16}$",
+      description: "The ref of a session that only this step renews. If it ends, the attempt is lost.",
     },
+    lock: { ...name, description: "Selects the job's lock if the claim holds several." },
+    jobKey: reportFields.jobKey,
+    overdueAfterMs,
+    schedule: { ...schedule, description: "Monitors the job, and runs it once per scheduled time." },
   },
-  ["overdueAfterMs"],
+  ["attemptId"],
 );
+
+export const startJobBody = object({ sessionId: presentedSessionId, overdueAfterMs, step }, [
+  "overdueAfterMs",
+]);
 
 export const closeSessionBody = object({
   sessionId: presentedSessionId,
@@ -162,6 +212,7 @@ export const noteBody = object(
       description: "Compare-and-set: writes only if the current note equals this string.",
     },
     once: { type: "boolean", description: "Also records the note as the key of a completed job." },
+    attemptId: { ...attemptId, description: "The attempt whose success this note records." },
   },
   ["note"],
 );
@@ -712,6 +763,7 @@ export const anyQuery: Schema = { type: "object" };
 
 export type KeepAliveBody = Value<typeof keepAliveBody>;
 export type ReleaseBody = Value<typeof releaseBody>;
+export type StartAttemptBody = Value<typeof startAttemptBody>;
 /** Fields common to all acquire requests, for both locks and semaphores. */
 export type AcquireBody = Value<{ readonly type: "object"; readonly properties: typeof acquireFields }>;
 /** Exactly one of `lock`, `semaphore` and `resources` must be present. */

@@ -83,6 +83,7 @@ export type NameStatsView = ResponseOf<"NameStats">;
 export type HistoryGapView = ResponseOf<"HistoryGap">;
 export type JobView = ResponseOf<"Job">;
 export type JobRunView = ResponseOf<"JobRun">;
+export type AttemptStartView = ResponseOf<"AttemptStart">;
 export type JobsView = ResponseOf<"Jobs">;
 export type RemovedJobView = ResponseOf<"RemovedJob">;
 export type HandBackView = ResponseOf<"HandBack">;

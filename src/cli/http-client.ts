@@ -27,7 +27,10 @@ export type HttpClient = ReturnType<typeof createHttpClient>;
 export function connect(
   options: ClientFlags,
   defaultEndpoints: readonly string[] = localEndpoints,
-  more: Pick<RequestsOptions, "refusedRounds" | "usesFullTimeout"> = {},
+  {
+    isQuiet = false,
+    ...more
+  }: Pick<RequestsOptions, "refusedRounds" | "usesFullTimeout"> & { readonly isQuiet?: boolean } = {},
 ): HttpClient {
   try {
     // Validate the files up front. If a missing file were detected later, it would look like an unreachable
@@ -45,7 +48,10 @@ export function connect(
   } = options;
   const text = `no response yet; retrying for up to ${age(timeoutMs)} (--timeout)`;
   const slow = (): void => createOutput(output).note("waiting", text);
-  return createHttpClient({ endpoints, timeoutMs, usesFullTimeout: hasExplicitTimeout, ...more }, slow);
+  return createHttpClient(
+    { endpoints, timeoutMs, usesFullTimeout: hasExplicitTimeout, ...more },
+    isQuiet ? undefined : slow,
+  );
 }
 
 /** Delay before a progress notice is printed, so that the command does not appear to hang. */

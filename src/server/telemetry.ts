@@ -1,5 +1,7 @@
 /** Turns what a running node does into metrics and log lines. It never affects what the node does. */
+
 import type { Logger } from "../base/logger.ts";
+import { jobStatusesOf } from "../core/locks/job-state.ts";
 import { countSessions } from "../core/locks/records.ts";
 import type { ClusterConfig } from "./config/types.ts";
 import type { AuditEntry } from "./frontend/handlers/contract.ts";
@@ -109,7 +111,7 @@ export class Telemetry {
       longestWaitMs: ageOf(oldest.wait),
       locks: state.resources.size - state.semaphoreCount,
       semaphores: state.semaphoreCount,
-      jobs: [...state.jobs.values()],
+      jobs: jobStatusesOf(state),
       notes: state.notes.size,
       noteBytes: state.noteBytes,
       clusterTimeMs,

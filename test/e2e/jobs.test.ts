@@ -113,7 +113,7 @@ describe("the outcome of a run", () => {
     await run([lock, "--as", lock, "--", "true"]).ended;
     await cli("release", "--as", lock);
 
-    expect((await jobOf(lock))?.runs).toMatchObject([{ outcome: "terminated" }]);
+    expect((await jobOf(lock))?.runs).toMatchObject([{ outcome: "lost" }]);
   });
 
   it("is not that of an unmonitored run that encloses a killed one", async () => {
@@ -122,7 +122,7 @@ describe("the outcome of a run", () => {
 
     const { code } = await run([lock, "-c", `${killed}; true`]).ended;
 
-    expect([code, (await jobOf(lock))?.runs]).toMatchObject([0, [{ outcome: "terminated" }]]);
+    expect([code, (await jobOf(lock))?.runs]).toMatchObject([0, [{ outcome: "lost" }]]);
   });
 
   it.each([

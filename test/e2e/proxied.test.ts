@@ -100,6 +100,7 @@ describe("a follower", () => {
     "shrink-claim": { sessionId, permits: 1 },
     "write-note": { sessionId, note: "x" },
     "reserve-note": { sessionId, note: "x" },
+    "start-attempt": { sessionId, attemptId: "attempt-1" },
     "start-job": { sessionId, overdueAfterMs: 1_000 },
     "report-job": { sessionId, outcome: "failed" },
     "sign-claim": { sessionId },

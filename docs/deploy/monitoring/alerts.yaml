@@ -151,20 +151,32 @@ groups:
           runbook: docs/operations/troubleshooting.md#stuck-lock
       - alert: HoldfastJobFailing
         # Nodes without a leader may be outdated. The second term covers jobs whose names Prometheus may not read.
+        # The last term keeps a firing alert through an outage, until a node has had a leader for a minute.
         expr: >-
           max by (job, lock) (holdfast_job_failures and on (job, instance) max_over_time(holdfast_raft_has_leader[1m]) == 1) > 0
           or (min by (job) (holdfast_jobs{state="failing"}) > count by (job) (max by (job, lock) (holdfast_job_failures) > 0))
           or (min by (job) (holdfast_jobs{state="failing"}) > 0 unless on (job) holdfast_job_failures > 0)
+          or (
+            max by (job, lock) (ALERTS{alertname="HoldfastJobFailing", alertstate="firing"}) and on (job) up
+            unless on (job) (min_over_time(holdfast_raft_has_leader[1m]) == 1 and on (job, instance) min_over_time(up[1m]) == 1)
+          )
+        # Leaves time for a retry to succeed.
+        for: 10m
         labels: { severity: warning }
         annotations:
           summary: '{{ $labels.job }}: {{ or $labels.lock "a job" }} did not succeed in its last run.'
           runbook: docs/guides/scheduled-jobs.md#when-an-alert-fires
       - alert: HoldfastJobOverdue
-        # An outdated node can only be more overdue than the others.
+        # The median outvotes a node that is outdated or has a wrong clock. The other terms are as above.
         expr: >-
-          min by (job, lock) (holdfast_job_overdue) == 1
-          or (min by (job) (holdfast_jobs{state="overdue"}) > min by (job) (sum by (job, instance) (holdfast_job_overdue)))
-          or (min by (job) (holdfast_jobs{state="overdue"}) > 0 unless on (job) holdfast_job_overdue)
+          quantile by (job, lock) (0.5, holdfast_job_overdue) > 0
+          or (quantile by (job) (0.5, holdfast_jobs{state="overdue"}) > quantile by (job) (0.5, sum by (job, instance) (holdfast_job_overdue)))
+          or (quantile by (job) (0.5, holdfast_jobs{state="overdue"}) > 0 unless on (job) holdfast_job_overdue)
+          or (
+            max by (job, lock) (ALERTS{alertname="HoldfastJobOverdue", alertstate="firing"}) and on (job) up
+            unless on (job) (min_over_time(holdfast_raft_has_leader[1m]) == 1 and on (job, instance) min_over_time(up[1m]) == 1)
+          )
+        for: 1m
         labels: { severity: warning }
         annotations:
           summary: '{{ $labels.job }}: {{ or $labels.lock "a job" }} is overdue: it has had no success for too long.'

@@ -4,7 +4,7 @@ import { compareStrings } from "../../base/order.ts";
 import { printable } from "../../base/printable.ts";
 import { shellQuote } from "../../base/shell-quote.ts";
 import { lockDelayOf, minHoldEnd } from "../../core/locks/endings.ts";
-import { overdueAtOf } from "../../core/locks/job-state.ts";
+import { isOverdue, type JobStatus, jobStatusesOf, runningSinceOf } from "../../core/locks/job-state.ts";
 import { type Barrier, keysSessionId, type LockState } from "../../core/locks/records.ts";
 import { forceUnlockCommand } from "../force-unlock.ts";
 import { age } from "../messages.ts";
@@ -43,18 +43,25 @@ const itemsMax = 1_000;
 const linesMax = 20;
 
 export function previewRestore(state: LockState, nowWallMs: number): RestoreEffects {
-  const jobs = [...state.jobs.values()]
-    .filter((job) => job.running !== undefined || overdueAtOf(job) < nowWallMs)
+  const jobs = jobStatusesOf(state)
+    .filter((job) => runningSinceOf(job) !== undefined || isOverdue(job, nowWallMs))
     .sort((a, b) => compareStrings(a.name, b.name))
-    .map(
-      ({ name, running }): AffectedJob => ({
-        name,
-        reason: running === undefined ? "is overdue" : "was running",
-        // A leading space, which the cluster trims, keeps the name from being parsed as an option.
-        command: `holdfast run ${shellQuote(name.replace(/^-/, " -"))} -- true`,
-      }),
-    );
+    .map(affectedJobOf);
   return { blocked: listBlocked(state), jobs: { count: jobs.length, items: jobs.slice(0, itemsMax) } };
+}
+
+function affectedJobOf(job: JobStatus): AffectedJob {
+  const { name, schedule, overdueAfterMs } = job;
+  const options =
+    schedule === undefined
+      ? ""
+      : ` --schedule ${shellQuote(schedule.expression)} --time-zone ${schedule.timeZone} --due-within ${Math.ceil(overdueAfterMs / 1_000)}s`;
+  return {
+    name,
+    reason: runningSinceOf(job) === undefined ? "is overdue" : "was running",
+    // A leading space, which the cluster trims, keeps the name from being parsed as an option.
+    command: `holdfast run ${shellQuote(name.replace(/^-/, " -"))}${options} -- true`,
+  };
 }
 
 function listBlocked(state: LockState): Listing<BlockedHold> {

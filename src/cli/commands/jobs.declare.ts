@@ -5,8 +5,8 @@ export const jobCommands: CommandTable = {
   "jobs [prefix]": {
     summary: "list monitored jobs, overdue and failing ones first",
     details: [
-      "A lock becomes a monitored job with `holdfast run --overdue-after`, or the same option in a library. A job is failing if its",
-      "last run did not succeed, and overdue if it has had no success for that long.",
+      "A lock becomes a monitored job with `holdfast run --schedule` or `--overdue-after`, or the same in a library. A job is failing if its",
+      "last run did not succeed, and overdue if it has not succeeded in time.",
     ],
     operands: { prefix: "list only jobs whose names start with this prefix" },
     options: {
@@ -20,7 +20,9 @@ export const jobCommands: CommandTable = {
   },
   "jobs rm <name>": {
     summary: "stop monitoring a job",
-    details: ["The job's next run with --overdue-after monitors it again. Its history and --once keys stay."],
+    details: [
+      "The job's next run with --schedule or --overdue-after monitors it again. Its history and --once keys stay.",
+    ],
     operands: { name: "the job's lock" },
     examples: { "holdfast jobs rm cron/backup": "silence the alerts of a retired job" },
     load: async () => (await import("./jobs.ts")).remove,

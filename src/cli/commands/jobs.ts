@@ -24,7 +24,10 @@ export async function list({
   else if (items.length > 0) output.line({}, table(items.map(rowOf)));
   // A check that finds nothing to check has a wrong prefix or token, and must not pass.
   if (all.length === 0 && (check || output.format === "text"))
-    output.note("none", "no matching jobs are monitored; add --overdue-after to `holdfast run`");
+    output.note(
+      "none",
+      "no matching jobs are monitored; add --schedule or --overdue-after to `holdfast run`",
+    );
   return check && (items.length > 0 || all.length === 0) ? exitCodes.failed : exitCodes.ok;
 }
 

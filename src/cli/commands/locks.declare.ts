@@ -88,15 +88,25 @@ export const lockCommands: CommandTable = {
           "terminate the command before the lock has been held this long (exit code 91)",
         "--at-least <duration>":
           "keep the lock unavailable for at least this long, even if the command finishes sooner (for cron on hosts with clock skew)",
+        ...lossOptions,
+      }),
+      ...grouped("Jobs:", {
         "--once <key>":
           "skip the command and exit with 0 if one of the last 400 successful runs, on any host, used this key",
         "--newer <number>": [
           "run only if this number (such as a build number) is higher than that of the last successful run; with --latest, keep the highest-numbered waiter",
           integerRange(0, Number.MAX_SAFE_INTEGER),
         ],
+        "--schedule <cron>":
+          "run once per scheduled time of this cron expression, and monitor the job; your scheduler starts the run",
+        "--time-zone <zone>": "the schedule's time zone, such as Europe/Berlin (default: this host's)",
+        "--due-within <duration>":
+          "the job is overdue this long after a scheduled time without a success (default: --max-hold, or 1h)",
+        "--rerun": "run even if the scheduled time is already done",
+        "--keep-stderr":
+          "store the last 2 KiB of a monitored job's stderr if it fails; anyone who can read the lock can read that",
         "--overdue-after <duration>":
           "monitor this lock as a job, which is overdue after this long without a success (see `holdfast jobs`)",
-        ...lossOptions,
       }),
       ...commandOptions,
     },
@@ -104,7 +114,7 @@ export const lockCommands: CommandTable = {
       "holdfast run nightly/backup -n -- ./backup.sh --all": "prevent overlapping runs across all hosts",
       "holdfast run nightly/backup --if-held skip --at-least 1m -- ./backup.sh":
         "cron job that runs on only one host",
-      'holdfast run nightly/backup --once "$(date +%F)" -- ./backup.sh':
+      "holdfast run nightly/backup --schedule '0 3 * * *' --max-hold 2h -- ./backup.sh":
         "cron job installed on every host: succeeds once a day, even if a host dies mid-run",
       "holdfast run gpu --permits 1 --capacity 4 -- python3 train.py": "allow at most four concurrent runs",
       "holdfast run acct/1 --also acct/2 -- ./move-money": "acquire two locks atomically",

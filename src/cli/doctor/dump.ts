@@ -132,6 +132,7 @@ function redactCommand(command: Command): object {
     case "release":
     case "shrink":
     case "write-note":
+    case "start-attempt":
     case "start-job":
     case "report-job":
     case "reserve-note": {

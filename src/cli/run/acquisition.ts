@@ -25,7 +25,7 @@ import type { RunSignals } from "../signals.ts";
 import { isOrphanedIn } from "./borrowers.ts";
 import type { Cleanup } from "./cleanup.ts";
 import { readEnclosing } from "./enclosing.ts";
-import { sendReport } from "./monitoring.ts";
+import { Monitoring } from "./monitoring.ts";
 import { claimNested, enclosingHolds } from "./nesting.ts";
 import { freeGuardOf } from "./once.ts";
 import type { RunOptions, RunPlan } from "./plan.ts";
@@ -91,15 +91,21 @@ export class Acquisition {
   }
 
   /** Gives up the claim and the session. If the claim was granted, `jobReport` says why no command ran. */
-  async abandon(jobReport: JobReport): Promise<void> {
+  async abandon(jobReport: JobReport, started?: Monitoring): Promise<void> {
     const session = this.#session;
     const held = this.#held;
     if (session === undefined) return;
-    // With a long TTL, a campaign times out before its lease lapses. Its claim must not stay in the queue.
-    const isFailedCampaign =
-      this.#parts.plan.isElection && held === undefined && jobReport.outcome === "failed";
-    if (session.hasLapsed || isFailedCampaign) return this.#freeInBackground(session, held, jobReport);
-    if (held !== undefined) await sendReport(this.#parts, session, held.hold, jobReport, releaseMsMax);
+    const { isElection, schedule } = this.#parts.plan;
+    // With a long TTL, a run that will try again times out before its lease lapses. Its claim must not stay
+    // behind.
+    const mayRetry =
+      held === undefined
+        ? isElection || schedule !== undefined
+        : schedule !== undefined && held.hold.policy.releasedBy === "caller";
+    if (session.hasLapsed || (mayRetry && jobReport.outcome === "failed" && jobReport.exitCode === undefined))
+      return this.#freeInBackground(session, held, started?.complete(jobReport) ?? jobReport);
+    if (held !== undefined)
+      await (started ?? new Monitoring(this.#parts, session, held.hold)).maybeSend(jobReport, releaseMsMax);
     await abandon(this.#parts.client, session, held);
   }
 
@@ -182,7 +188,8 @@ export class Acquisition {
       ...rank,
       scope,
       enclosing: readEnclosing(),
-      isStandby: plan.isElection,
+      // If a monitored job hangs, it becomes overdue. Its spare hosts are not a second problem.
+      isStandby: plan.isElection || (plan.schedule ?? (plan.once && plan.overdueAfterMs)) !== undefined,
       signal,
     };
     const isOrphaned = (): Promise<boolean> => isOrphanedIn(client, session.id, signal);
@@ -205,7 +212,9 @@ export class Acquisition {
     const claimIds = [...new Set([...holds, held.hold].map(({ claimId }) => claimId))];
     const acquired = { ...opened, owner, held, lockDelayMs, claimIds, guard: undefined };
     const isShared = held.hold.policy.releasedBy !== "caller";
-    return plan.once !== undefined && isShared ? this.#guard(acquired, holds, signal) : acquired;
+    return (plan.once ?? plan.schedule) !== undefined && isShared
+      ? this.#guard(acquired, holds, signal)
+      : acquired;
   }
 
   /**
@@ -250,7 +259,7 @@ export class Acquisition {
       const text = `${formatWaiting(name, aged)}; waited ${age(passedMs)} so far`;
       // With --once, all hosts but one normally wait. Do not warn in that case, because cron would email the
       // output from every host.
-      const log = options.once === undefined ? report.warn : report.hint;
+      const log = (options.once ?? options.schedule) === undefined ? report.warn : report.hint;
       log("still-waiting", text, aged);
     });
     const waiting = (queued: Partial<WaitingClaimView>): void => {

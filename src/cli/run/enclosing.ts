@@ -28,6 +28,8 @@ export interface CommandContext {
   readonly claimIds: readonly string[];
   readonly endpoints: readonly string[];
   readonly isMonitored: boolean;
+  /** The key of a scheduled job. */
+  readonly scheduledAt?: string | undefined;
 }
 
 export function readEnclosing(environment: NodeJS.ProcessEnv = process.env): Enclosing {
@@ -48,7 +50,7 @@ export function readEnclosing(environment: NodeJS.ProcessEnv = process.env): Enc
  * values inherited from an enclosing run would be wrong.
  */
 export function commandEnvironment(
-  { held: { hold, view }, sessionId, owner, claimIds, endpoints, isMonitored }: CommandContext,
+  { held: { hold, view }, sessionId, owner, claimIds, endpoints, isMonitored, scheduledAt }: CommandContext,
   environment: NodeJS.ProcessEnv = process.env,
 ): NodeJS.ProcessEnv {
   const { names, sequencers } = hold;
@@ -78,6 +80,7 @@ export function commandEnvironment(
     HOLDFAST_RUN_SESSION: isOfRun ? sessionId : undefined,
     HOLDFAST_ENDPOINTS: endpoints.join(","),
     HOLDFAST_OWNER: owner,
+    ...(scheduledAt !== undefined && { HOLDFAST_SCHEDULED_AT: scheduledAt }),
     // Keeps a nested run under the same hold from ending this run's attempt.
     ...(isMonitored && {
       HOLDFAST_MONITORED: [...monitoredClaimIds, hold.claimId].join(" "),

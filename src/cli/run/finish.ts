@@ -5,20 +5,19 @@
 
 import { printable } from "../../base/printable.ts";
 import { shellQuote } from "../../base/shell-quote.ts";
-import { type JobReport, recordOnce, releaseWithReport } from "../../clients/typescript/protocol/index.ts";
+import { type JobReport, recordOnce } from "../../clients/typescript/protocol/index.ts";
 import type { ClientSession } from "../../clients/typescript/session/index.ts";
-import { sleep } from "../../clients/typescript/transport/index.ts";
 import { type HeldClaim, releaseMsMax } from "../claims.ts";
 import { exitCodes } from "../exit-codes.ts";
 import { age, formatNoteLine } from "../messages.ts";
 import { enclosingHolder, type RunParts } from "./acquisition.ts";
 import { closeUnlessBorrowed } from "./borrowers.ts";
-import { sendReport } from "./monitoring.ts";
+import type { Monitoring } from "./monitoring.ts";
 import { noteHoldOf } from "./once.ts";
 import { type AttemptFacts, outcomeOf } from "./outcome.ts";
 import { childExitCode } from "./plan.ts";
 import type { ReleaseWatch } from "./release-watch.ts";
-import { retryEveryMs, retryUntilDecided } from "./retry.ts";
+import { retryUntilDecided } from "./retry.ts";
 import type { EndCause, SupervisionEnd } from "./supervise.ts";
 
 export interface RunEnd {
@@ -28,6 +27,7 @@ export interface RunEnd {
 }
 
 interface Ending extends RunParts, HeldClaim, SupervisionEnd {
+  readonly monitoring: Monitoring;
   /** Aborted by the next termination signal. */
   readonly stopped: AbortSignal;
 }
@@ -37,7 +37,7 @@ const acknowledgeMsMax = 2_000;
 
 /** `watch` is defined if the policy has `watchesClaim`. */
 export async function finish(
-  parts: RunParts,
+  parts: RunParts & Pick<Ending, "monitoring">,
   held: HeldClaim,
   end: SupervisionEnd,
   watch: ReleaseWatch | undefined,
@@ -66,21 +66,21 @@ export async function finish(
   return { exitCode: outcomeOf(last).exitCode, isLost: last.cause === "lost" || last.cause === "revoked" };
 }
 
-function factsOf({ plan, child, cause, signals }: Ending): AttemptFacts {
+function factsOf({ plan, monitoring, child, cause, signals }: Ending): AttemptFacts {
   const reason = cause?.kind === "lost" && cause.over.kind === "claim-ended" ? cause.over.reason : undefined;
   return {
     commandCode: child === undefined ? exitCodes.fault : childExitCode(child),
     cause: reason === "max-hold" || reason === "revoked" ? reason : cause?.kind,
     stopSignal: signals.lastStopSignal(),
-    kind: plan.isElection ? "term" : plan.once === undefined ? "command" : "once",
+    kind: plan.isElection ? "term" : monitoring.marker === undefined ? "command" : "once",
     isUnrecorded: false,
     wasUnprotected: false,
   };
 }
 
-function reportOf({ plan }: Ending, facts: AttemptFacts): JobReport {
+function reportOf(facts: AttemptFacts): JobReport {
   const { outcome, cause } = outcomeOf(facts);
-  return { outcome, cause, jobKey: plan.once?.note, exitCode: facts.commandCode };
+  return { outcome, cause, exitCode: facts.commandCode };
 }
 
 /** The acknowledgment lets the next client acquire the lock (Guarantees §4). */
@@ -89,16 +89,15 @@ async function acknowledgeLoss(
   { over, isOwnLease }: EndCause & { readonly kind: "lost" },
   facts: AttemptFacts,
 ): Promise<AttemptFacts> {
-  const { session, hold } = ending;
+  const { session, hold, monitoring } = ending;
   // The cluster may still have the hold, and would then see no reason for its end.
-  const report = (): Promise<boolean> =>
-    sendReport(ending, session, hold, reportOf(ending, facts), acknowledgeMsMax);
+  const report = (): Promise<void> => monitoring.maybeSend(reportOf(facts), acknowledgeMsMax);
   if (over.kind !== "lapsed" || !isOwnLease) {
     if (!isOwnLease) await report();
     if (hold.policy.closesSession) await session.verify(acknowledgeMsMax);
     await closeUnlessBorrowed(ending.client, session, hold.policy);
   } else if (hold.policy.releasedBy === "caller") {
-    void session.releaseInTheEnd(hold.claimId, reportOf(ending, facts));
+    void session.releaseInTheEnd(hold.claimId, monitoring.complete(reportOf(facts)));
     ending.cleanup.add(session);
   } else if (hold.policy.releasedBy === "named-holder") {
     // The holder's other processes may still be renewing the session, and working under the hold.
@@ -107,10 +106,10 @@ async function acknowledgeLoss(
   return facts;
 }
 
-/** Records a `--once` or `--newer` job as done if it has succeeded. Returns the facts after that. */
+/** Records a job's key as done if it has succeeded. Returns the facts after that. */
 async function recordIfDone(ending: Ending, facts: AttemptFacts): Promise<AttemptFacts> {
-  const { client, plan, report, hold, session } = ending;
-  const { once } = plan;
+  const { client, monitoring, report, hold, session } = ending;
+  const { marker: once } = monitoring;
   const { name } = hold;
   if (once === undefined) return facts;
   const { outcome, cause } = outcomeOf(facts);
@@ -139,19 +138,20 @@ async function endHold(ending: Ending, facts: AttemptFacts, wasHeld: boolean): P
   }
   if (releasedBy === "caller") return release(ending, facts, wasHeld);
   if (!wasHeld) return reportUnprotected(ending, facts, `${enclosingHolder(ending)} lost ${hold.name}`);
-  await reportStep(ending, reportOf(ending, facts));
+  await endStep(ending, reportOf(facts));
   if (releasedBy === "named-holder") reportKept(ending, session);
   return facts;
 }
 
-/** An attempt that stays unreported counts as terminated when the hold ends, so retry while the hold is valid. */
-async function reportStep(ending: Ending, report: JobReport): Promise<void> {
-  const { plan, client, session, hold, signals } = ending;
-  const isMonitored = plan.overdueAfterMs !== undefined;
-  while (!(await sendReport(ending, session, hold, report, isMonitored ? client.timeoutMs : releaseMsMax))) {
-    if (!isMonitored || !isHeld(ending) || signals.lastStopSignal() !== undefined) return;
-    await sleep(retryEveryMs);
-  }
+/** A step that stays unreported is lost, so a monitored one retries while the hold is valid. */
+async function endStep(ending: Ending, report: JobReport): Promise<void> {
+  const { client, monitoring, signals } = ending;
+  if (signals.lastStopSignal() !== undefined) return monitoring.maybeSend(report, releaseMsMax);
+  if (!monitoring.isMonitored)
+    return monitoring.maybeSend(report, monitoring.attempt.hasId ? client.timeoutMs : releaseMsMax);
+  await retryUntilDecided({ ...ending, isHeld: () => isHeld(ending) }, (limits) =>
+    monitoring.send(report, limits),
+  );
 }
 
 function isHeld({ session, hold }: Ending): boolean {
@@ -160,9 +160,9 @@ function isHeld({ session, hold }: Ending): boolean {
 
 async function release(ending: Ending, facts: AttemptFacts, wasHeld: boolean): Promise<AttemptFacts> {
   const { client, report, hold, session, cause } = ending;
-  const { name, claimId } = hold;
+  const { name } = hold;
   const released = await retryUntilDecided(ending, (limits) =>
-    releaseWithReport(client.request, { sessionId: session.id, claimId }, reportOf(ending, facts), limits),
+    ending.monitoring.send(reportOf(facts), limits),
   );
   if (released.kind === "undecided") {
     if (!wasHeld) return reportUnprotected(ending, facts, released.detail);

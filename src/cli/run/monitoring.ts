@@ -1,21 +1,23 @@
-/** Reports a run's attempt to the cluster. Monitoring never keeps a command from running. */
+/** Reports a run's attempt to the cluster. Only a schedule can keep the command from running. */
 import type { JobsView } from "../../api/types.ts";
 import { isUnsuccessful } from "../../base/job-outcomes.ts";
-import type { Hold } from "../../clients/typescript/acquire/index.ts";
+import { type AttemptStart, type Hold, JobAttempt } from "../../clients/typescript/acquire/index.ts";
 import {
   type JobReport,
+  type OnceMarker,
+  type RequestLimits,
   releaseWithReport,
   reportStep,
-  startJob,
   startJobTimeoutMs,
 } from "../../clients/typescript/protocol/index.ts";
 import type { ClientSession } from "../../clients/typescript/session/index.ts";
-import { viewOf } from "../../clients/typescript/values/index.ts";
-import { detailOf } from "../api-failure.ts";
-import { CliError } from "../exit-codes.ts";
+import { type ApiResponse, viewOf } from "../../clients/typescript/values/index.ts";
+import { apiFailure, detailOf } from "../api-failure.ts";
+import { CliError, exitCodes } from "../exit-codes.ts";
 import type { HttpClient } from "../http-client.ts";
 import type { RunPlan } from "./plan.ts";
 import type { RunReport } from "./report.ts";
+import { scheduleFlagOf } from "./schedule.ts";
 
 interface MonitoringParts {
   readonly plan: RunPlan;
@@ -23,60 +25,113 @@ interface MonitoringParts {
   readonly report: RunReport;
 }
 
-/** Starts an attempt of a monitored job, or warns. Rejects only if `signal` is aborted. */
-export async function startAttempt(
-  { plan, client, report }: MonitoringParts,
-  session: ClientSession,
-  { claimId, policy }: Hold,
-  signal: AbortSignal,
-): Promise<void> {
-  if (plan.overdueAfterMs === undefined || !policy.canStartAttempt) return;
-  const limits = { timeoutMs: startJobTimeoutMs(), signal };
-  const why = await startJob(
-    client.request,
-    { sessionId: session.id, claimId },
-    { overdueAfterMs: plan.overdueAfterMs, step: policy.report !== "release" },
-    limits,
-  ).then(
-    (response) => {
-      if (response.status === 200) return undefined;
-      return response.status === 404 ? "the cluster runs a release before 0.5.0" : detailOf(response);
-    },
-    (error: unknown) => {
-      if (error instanceof CliError) return error.failure.detail;
-      throw error;
-    },
-  );
-  if (why !== undefined)
-    report.warn("unmonitored", `warning: ${plan.name} runs without monitoring: ${why}`, { lock: plan.name });
+export class Monitoring {
+  readonly #parts: MonitoringParts;
+  readonly #session: ClientSession;
+  readonly #hold: Hold;
+  readonly attempt: JobAttempt;
+  /** What a success records. A scheduled job gets it from `start`. */
+  #marker: OnceMarker | undefined;
+  /** The end of the command's stderr, or why it did not start. */
+  error: string | undefined;
+
+  constructor(parts: MonitoringParts, session: ClientSession, hold: Hold) {
+    this.#parts = parts;
+    this.#session = session;
+    this.#hold = hold;
+    this.#marker = parts.plan.once;
+    this.attempt = new JobAttempt(session, hold.claimId, hold.policy.report !== "release");
+  }
+
+  get marker(): OnceMarker | undefined {
+    return this.#marker && this.attempt.ownMarker(this.#marker);
+  }
+
+  get isMonitored(): boolean {
+    const { overdueAfterMs, schedule } = this.#parts.plan;
+    return schedule !== undefined || (overdueAfterMs !== undefined && this.#hold.policy.canStartAttempt);
+  }
+
+  get #isAnnounced(): boolean {
+    return this.isMonitored || this.#hold.policy.report === "step";
+  }
+
+  /** Returns false if the scheduled time is done. Without a schedule, rejects only if `signal` is aborted. */
+  async start(signal: AbortSignal): Promise<boolean> {
+    if (!this.#isAnnounced) return true;
+    const { plan, client, report } = this.#parts;
+    const { name, overdueAfterMs, schedule } = plan;
+    const timeoutMs = schedule === undefined ? startJobTimeoutMs() : client.timeoutMs;
+    const attemptPlan = { lock: this.#hold.names[0], jobKey: plan.once?.note, overdueAfterMs, schedule };
+    try {
+      const start = await this.attempt.start(client.request, attemptPlan, { timeoutMs, signal });
+      if (start.kind !== "started") throw failureOf(start, schedule !== undefined);
+      const { due, jobKey, note, warnings } = start;
+      for (const { code, message } of warnings) report.warn(code, `warning: ${message}`, { lock: name });
+      if (jobKey !== undefined) this.#marker = { note: jobKey, number: undefined };
+      if (!due)
+        report.hint("skipped", `skipped: ${jobKey} or a later time is already done; --rerun runs it anyway`, {
+          lock: name,
+          note,
+        });
+      return due;
+    } catch (error) {
+      if (schedule !== undefined || !(error instanceof CliError)) throw error;
+      const text = `warning: ${name} runs without monitoring: ${error.failure.detail}`;
+      if (this.isMonitored) report.warn("unmonitored", text, { lock: name });
+      return true;
+    }
+  }
+
+  /** Adds what identifies the attempt. */
+  complete(report: JobReport): JobReport {
+    const error = this.#parts.plan.keepsStderr ? this.error : undefined;
+    return this.attempt.ownReport({ ...report, jobKey: this.#marker?.note }, error);
+  }
+
+  /** Sends the report once, in the release if the run owns the hold. */
+  send(report: JobReport, limits: RequestLimits): Promise<ApiResponse> {
+    const { claimId, policy } = this.#hold;
+    const send = policy.report === "release" ? releaseWithReport : reportStep;
+    return send(
+      this.#parts.client.request,
+      { sessionId: this.#session.id, claimId },
+      this.complete(report),
+      limits,
+    );
+  }
+
+  /** Like `send`, but only if the hold's policy calls for a report. Never rejects. */
+  async maybeSend(report: JobReport, timeoutMs: number): Promise<void> {
+    if (this.#hold.policy.report !== "release") {
+      if (!this.#isAnnounced) return;
+      const isAnonymous = !this.attempt.hasId && !this.isMonitored && !isUnsuccessful(report.outcome);
+      if (isAnonymous && (await this.#mayEndOtherAttempt(timeoutMs))) return;
+    }
+    await this.send(report, { timeoutMs }).catch(() => undefined);
+  }
+
+  /** Before 0.6.0, a cluster takes any step's report for that of the monitored step. */
+  async #mayEndOtherAttempt(timeoutMs: number): Promise<boolean> {
+    const { name } = this.#hold;
+    const path = `/v1/jobs?${new URLSearchParams({ prefix: name, limit: "1000" }).toString()}`;
+    const response = await this.#parts.client
+      .request({ method: "GET", path, timeoutMs })
+      .catch(() => undefined);
+    if (response === undefined) return true;
+    const jobs = viewOf<JobsView>(response)?.items ?? [];
+    return jobs.some((job) => job.name === name && job.runningSince !== undefined);
+  }
 }
 
-/** Sends the report once, as the hold's policy requires. Never rejects, but returns false if a retry could help. */
-export async function sendReport(
-  { plan, client }: MonitoringParts,
-  session: ClientSession,
-  { claimId, name, policy }: Hold,
-  jobReport: JobReport,
-  timeoutMs: number,
-): Promise<boolean> {
-  const isMonitored = plan.overdueAfterMs !== undefined;
-  if (policy.report === "none" || (policy.report === "step-if-monitored" && !isMonitored)) return true;
-  // The report would end the attempt of a monitored step, which is still running or has been killed.
-  const isOtherStep = policy.report === "step" && !isMonitored;
-  if (isOtherStep && !isUnsuccessful(jobReport.outcome) && (await mayHaveAttempt(client, name, timeoutMs)))
-    return true;
-  const send = policy.report === "release" ? releaseWithReport : reportStep;
-  const report = { ...jobReport, jobKey: plan.once?.note };
-  return send(client.request, { sessionId: session.id, claimId }, report, { timeoutMs }).then(
-    ({ status }) => status < 500,
-    () => false,
-  );
-}
-
-async function mayHaveAttempt(client: HttpClient, name: string, timeoutMs: number): Promise<boolean> {
-  const path = `/v1/jobs?${new URLSearchParams({ prefix: name, limit: "1000" }).toString()}`;
-  const response = await client.request({ method: "GET", path, timeoutMs }).catch(() => undefined);
-  if (response === undefined) return true;
-  const jobs = viewOf<JobsView>(response)?.items ?? [];
-  return jobs.some((job) => job.name === name && job.runningSince !== undefined);
+function failureOf(start: Exclude<AttemptStart, { kind: "started" }>, isScheduled: boolean): CliError {
+  if (start.kind === "rejected" && isScheduled) return apiFailure(start.response, scheduleFlagOf);
+  const why =
+    start.kind === "rejected"
+      ? detailOf(start.response)
+      : `the cluster runs a release before ${start.release}`;
+  const detail = isScheduled
+    ? `--schedule is not supported: ${why}. Upgrade every member, or use --once.`
+    : why;
+  return new CliError({ exitCode: exitCodes.unavailable, code: "config-conflict", detail });
 }

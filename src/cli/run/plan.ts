@@ -7,6 +7,7 @@
 import { overdueAfterMsMax, overdueAfterMsMin, utf8Length } from "../../api/names.ts";
 import { unreachable } from "../../base/assert.ts";
 import { shellQuote } from "../../base/shell-quote.ts";
+import type { AttemptPlan } from "../../clients/typescript/acquire/index.ts";
 import type { OnceMarker } from "../../clients/typescript/protocol/index.ts";
 import type { ClaimStatus } from "../../clients/typescript/session/index.ts";
 import { type RequestedResources, wantedName } from "../../clients/typescript/values/index.ts";
@@ -28,6 +29,11 @@ export interface RunOptions extends ClientFlags, TargetOptions {
   readonly once?: string;
   readonly newer?: number;
   readonly overdueAfter?: number;
+  readonly schedule?: string;
+  readonly timeZone?: string;
+  readonly dueWithin?: number;
+  readonly rerun?: boolean;
+  readonly keepStderr?: boolean;
   readonly leftovers?: LeftoverPolicy;
   readonly forwardTo?: RunPlan["forwardTo"];
   /** Set by `elect`. */
@@ -62,6 +68,9 @@ export interface RunPlan {
   readonly metadata: Readonly<Record<string, string>> | undefined;
   readonly once: OnceMarker | undefined;
   readonly overdueAfterMs: number | undefined;
+  /** Added from `scheduledRunOf`, which reads the clock. */
+  readonly schedule?: AttemptPlan["schedule"];
+  readonly keepsStderr: boolean;
   readonly leftovers: LeftoverPolicy;
   /** Who gets the signals that the run receives. A lost lock always signals all processes. */
   readonly forwardTo: "all" | "command";
@@ -92,6 +101,8 @@ export function planRun(options: RunOptions, operands: readonly string[], argv: 
     throw usageError("--if-held skip always exits with 0 and cannot be combined with -E");
   }
   if (options.maxHold === 0) throw usageError("--max-hold must be greater than 0");
+  if (options.keepStderr === true && (options.schedule ?? options.overdueAfter) === undefined)
+    throw usageError("--keep-stderr stores output in a job's record: add --schedule or --overdue-after");
   const { onLost = "TERM", ignore: ignored = [] } = options;
   if (ignored.some((signal) => signal === onLost)) {
     throw usageError(
@@ -117,6 +128,7 @@ export function planRun(options: RunOptions, operands: readonly string[], argv: 
     metadata: options.value === undefined ? undefined : { value: options.value },
     once: onceOf(options),
     overdueAfterMs: overdueAfterOf(options),
+    keepsStderr: options.keepStderr === true,
     leftovers: options.leftovers ?? "wait",
     forwardTo: options.forwardTo ?? "all",
     isElection: options.isElection === true,

@@ -34,7 +34,7 @@ interface Retrying {
   readonly isHeld?: () => boolean;
 }
 
-export const retryEveryMs = 250;
+const retryEveryMs = 250;
 /**
  * The minimum time to keep retrying, even if the session has probably expired. A late response still shows
  * whether the lock was held until the command exited.

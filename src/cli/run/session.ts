@@ -8,6 +8,7 @@ import type { ClusterView, SessionView } from "../../api/types.ts";
 import { namedOwnerId } from "../../clients/typescript/protocol/index.ts";
 import type { ClaimStatus, ClientSession } from "../../clients/typescript/session/index.ts";
 import {
+  isInvalidField,
   isOnlyPermits,
   parseProblem,
   type RequestedResources,
@@ -22,6 +23,7 @@ import { isOrphanedIn } from "./borrowers.ts";
 import { readEnclosing } from "./enclosing.ts";
 import type { RunOptions } from "./plan.ts";
 import type { RunReport } from "./report.ts";
+import { scheduledTtlMs } from "./schedule.ts";
 
 /** Prefix for the `owner` values that `holdfast run` generates. */
 const ownPrefix = "run-";
@@ -79,8 +81,24 @@ export async function openRunSession(request: {
     if (session === "run-ended") isNested = false;
     report.info("session", `${skipReasons[session]}; opening a new session`);
   }
-  const session = await openSession(client, { ttlMs, label, signal });
+  const session = await openOwn(client, options, signal);
   return { session, owner: ownerIn(session, wanted), isNested };
+}
+
+async function openOwn(
+  client: HttpClient,
+  { ttl, label, schedule }: RunOptions,
+  signal: AbortSignal,
+): Promise<ClientSession> {
+  const open = (ttlMs: number | undefined): Promise<ClientSession> =>
+    openSession(client, { ttlMs, label, signal });
+  if (ttl !== undefined || schedule === undefined) return open(ttl);
+  return open(scheduledTtlMs).catch((error: unknown) => {
+    // A default must not fail on a cluster with a lower maximum.
+    if (error instanceof CliError && isInvalidField(parseProblem(error.failure.body), "/ttlMs"))
+      return open(undefined);
+    throw error;
+  });
 }
 
 /**

@@ -390,6 +390,10 @@ class Supervision {
       const then = terminates ? `sending ${plan.onLost}` : `holding ${hold.name} until all have exited`;
       report.info("lingering", `${others}; ${then}`, { count });
       if (terminates) {
+        const processes = namedProcesses(group.members());
+        report.warn("leftovers", `terminating ${formatProcesses(processes)} (--leftovers terminate)`, {
+          processes,
+        });
         this.#leftoversKillAtMs = this.#session.clock.now() + plan.graceMs;
         this.#signalToStop();
       }

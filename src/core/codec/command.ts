@@ -4,6 +4,8 @@
  * command (Guarantees rule 7). Any deviation from this shape is a DecodeError. Maps, extensions and shared
  * structures are not used, because they would make the decoder stateful.
  */
+
+import type { ScheduledStart } from "../locks/commands.ts";
 import {
   type Command,
   type KeyChange,
@@ -30,7 +32,19 @@ import {
 } from "./common.ts";
 import { DecodeError } from "./entry.ts";
 import { Fields, Source } from "./fields.ts";
-import { added, flag, integer, Kinds, list, maybe, packRow, record, type Shape, text } from "./shape.ts";
+import {
+  added,
+  array,
+  flag,
+  integer,
+  Kinds,
+  list,
+  maybe,
+  packRow,
+  record,
+  type Shape,
+  text,
+} from "./shape.ts";
 import { Slab } from "./slab.ts";
 
 /** Maximum size of a proposed command. The limit ensures that every member can receive the entry. */
@@ -95,6 +109,15 @@ const change: Shape<readonly [(typeof settingNames)[number], number]> = {
 };
 
 const claimFields = { sessionId: id, claimId: id };
+const scheduledStart = record<ScheduledStart>({
+  expression: note,
+  timeZone: id,
+  wallMs: count,
+  nextWallMs: count,
+  isZoneDefaulted: flag,
+  isRerun: flag,
+  noteBytesMax: maybe(count),
+});
 const semaphoreFields = { name, capacity: count };
 const killFields = { sessionRef: id, note };
 
@@ -152,6 +175,7 @@ const commands = new Kinds<UnstampedCommand>(
       bytesMax: added(count),
       isKey: added(flag),
       replaces: added(longText),
+      attemptId: added(id),
     },
     "reserve-note": {
       ...claimFields,
@@ -162,10 +186,21 @@ const commands = new Kinds<UnstampedCommand>(
     },
     "remove-notes": { notes: list(record({ name, wallMs: count })) },
     "start-job": { ...claimFields, overdueAfterMs: atLeastOne, jobsMax: count, isStep: added(flag) },
-    "report-job": { ...claimFields, report: jobReport },
+    "report-job": { ...claimFields, report: jobReport, attemptId: added(id) },
     "remove-job": { name },
     "end-hand-back": { name, fence: count, note },
     "forget-claims": { count },
+    "start-attempt": {
+      ...claimFields,
+      attemptId: id,
+      isStep: flag,
+      leaseRef: maybe(id),
+      key: maybe(note),
+      name: maybe(name),
+      overdueAfterMs: maybe(atLeastOne),
+      jobsMax: count,
+      schedule: maybe(array(scheduledStart)),
+    },
   },
   { first: 1, constants: { wallMs: 0 } },
 );

@@ -141,4 +141,6 @@ export const outcomeFields = {
   exitCode: maybe(count),
 };
 
-export const jobReport = array(record<JobReport>({ ...outcomeFields, key: maybe(note) }));
+export const jobReport = array(
+  record<JobReport>({ ...outcomeFields, key: maybe(note), error: added(longText) }),
+);

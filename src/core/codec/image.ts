@@ -3,6 +3,7 @@
  * defined by `locks/snapshot/image.ts`. Any deviation from this shape is a DecodeError. `ImageReader` checks
  * that the records form a valid state, and `snapshot.ts` adds lengths and checksums.
  */
+
 import type { ClaimTerms } from "../locks/commands.ts";
 import type {
   Blocker,
@@ -11,8 +12,6 @@ import type {
   ClaimRejection,
   Denial,
   Grant,
-  JobAttempt,
-  JobRun,
   LockMarks,
   Revocation,
   SessionEnd,
@@ -29,7 +28,6 @@ import {
   metadata,
   name,
   note,
-  outcomeFields,
   realm,
   resource,
   settings,
@@ -37,6 +35,7 @@ import {
   tokenName,
 } from "./common.ts";
 import { Fields, type Source } from "./fields.ts";
+import { holdAttemptsFields, jobFields } from "./job-image.ts";
 import {
   added,
   array,
@@ -272,19 +271,11 @@ const records = new Kinds<ImageRecord>({
     reserved: added(count),
     isProgress: added(flag),
   },
-  job: {
-    name,
-    overdueAfterMs: count,
-    createdWallMs: count,
-    lastSuccessWallMs: maybeCount,
-    failures: count,
-    running: maybe(array(record<JobAttempt>({ claimId: id, wallMs: count, isStep: added(flag) }))),
-    runs: list(record<JobRun>({ ...outcomeFields, startedWallMs: count, endedWallMs: count })),
-    realm,
-  },
+  job: jobFields,
   report: { claimId: id, report: jobReport },
   standbys: { claimIds: ids },
   acknowledged: { claimIds: ids },
+  attempts: holdAttemptsFields,
 });
 
 const anyRecord = oneOf(records);

@@ -2,9 +2,11 @@
  * Claim commands: acquire, release, shrink and cancel. A claim keeps one ID from queueing to release, and
  * every command is idempotent (Guarantees §3: no ghost grants).
  */
+
 import { present } from "../../base/assert.ts";
 import { trimName } from "../../base/trim-name.ts";
 import { acknowledgeClaims } from "./acks.ts";
+import { reportAfterRelease } from "./attempt-ends.ts";
 import {
   type AcquireCommand,
   type CancelCommand,
@@ -310,6 +312,7 @@ export function release(state: LockState, command: ReleaseCommand, touched: Touc
   if ("kind" in session && session.kind === "session-unknown") return session;
   const claim = state.table.claim(command.claimId);
   if (claim !== undefined && claim.session.id !== command.sessionId) return { kind: "not-holder" };
+  if (claim?.state !== "held") reportAfterRelease(state, command);
   if (claim === undefined) {
     if ("kind" in session) return session;
     const conflict = claimIdConflict(state, session, command.claimId);

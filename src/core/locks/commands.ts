@@ -2,7 +2,9 @@
  * Commands for the lock machine, as plain data. The proposer resolves all defaults, random IDs and wall-clock
  * times, so applying a command is deterministic (Guarantees rules 7, 8).
  */
+
 import type { JobOutcome, TerminationCause } from "../../base/job-outcomes.ts";
+import type { Occurrence } from "./job-records.ts";
 import type { SettingName, Settings } from "./settings.ts";
 
 /**
@@ -56,6 +58,7 @@ export type UnstampedCommand =
   | WriteNoteCommand
   | ReserveNoteCommand
   | RemoveNotesCommand
+  | StartAttemptCommand
   | StartJobCommand
   | ReportJobCommand
   | RemoveJobCommand
@@ -276,9 +279,41 @@ export interface JobReport {
   readonly exitCode?: number | undefined;
   /** The key of a `once` job, or the number of a `newer` job. */
   readonly key?: string | undefined;
+  /** The end of the work's stderr, or its error's message. Undefined before `attemptsVersion`. */
+  readonly error?: string | undefined;
 }
 
-/** Makes the claim's lock a monitored job, and starts an attempt (`jobs.ts`). */
+/** Starts an attempt (`attempts.ts`). See `Attempt` for the fields. */
+export interface StartAttemptCommand {
+  readonly kind: "start-attempt";
+  readonly sessionId: string;
+  readonly claimId: string;
+  readonly attemptId: string;
+  readonly isStep: boolean;
+  readonly leaseRef: string | undefined;
+  readonly key: string | undefined;
+  /** The job's lock. May be undefined if the claim has only one. */
+  readonly name: string | undefined;
+  /** Makes the lock a monitored job. */
+  readonly overdueAfterMs: number | undefined;
+  /** The leader's limit on the number of monitored jobs. */
+  readonly jobsMax: number;
+  /** Requires `key` and `overdueAfterMs`. */
+  readonly schedule: ScheduledStart | undefined;
+}
+
+export interface ScheduledStart extends Occurrence {
+  readonly expression: string;
+  readonly timeZone: string;
+  /** True if the zone is the host's default, which must not replace the job's. */
+  readonly isZoneDefaulted: boolean;
+  /** Whether the attempt is due even if its key is done. */
+  readonly isRerun: boolean;
+  /** As `bytesMax` in `WriteNoteCommand`. */
+  readonly noteBytesMax: number | undefined;
+}
+
+/** Makes the claim's lock a monitored job, and starts an attempt without an ID (`jobs.ts`). */
 export interface StartJobCommand {
   readonly kind: "start-job";
   readonly sessionId: string;
@@ -295,6 +330,8 @@ export interface ReportJobCommand {
   readonly sessionId: string;
   readonly claimId: string;
   readonly report: JobReport;
+  /** Undefined before `attemptsVersion`. */
+  readonly attemptId?: string | undefined;
 }
 
 export interface RemoveJobCommand {
@@ -334,6 +371,8 @@ export interface WriteNoteCommand {
   readonly isKey?: boolean | undefined;
   /** Compare-and-set: write only if the current note equals this string. */
   readonly replaces?: string | undefined;
+  /** The attempt whose success this note records. Undefined before `attemptsVersion`. */
+  readonly attemptId?: string | undefined;
 }
 
 /**

@@ -5,9 +5,10 @@
  * and §4 (lock-delay, hand-back).
  */
 import { assert, present } from "../../base/assert.ts";
+import { endAttemptsLeasedBy, endAttemptsOf } from "./attempt-ends.ts";
 import { raiseBarrier } from "./barriers.ts";
 import type { JobReport } from "./commands.ts";
-import { recordHoldEnd } from "./job-runs.ts";
+import { recordHoldEnd } from "./hold-reports.ts";
 import { unindexClaim } from "./live-claims.ts";
 import {
   countSession,
@@ -177,6 +178,7 @@ export function endSession(
     if (deadline < at) endByOwnDeadline(state, claim, deadline, touched);
     else endClaim(state, claim, { reason: `session-${reason}`, at }, touched);
   }
+  endAttemptsLeasedBy(state, session);
   if (isLost && reason !== "closed" && isNamedHolderSession(state, session.id))
     session.end = { ...session.end, lost: "untold" };
   state.budgetLeft--;
@@ -239,7 +241,8 @@ export function endClaim(
   };
   state.table.end(claim);
   state.budgetLeft--;
-  const report = wasHeld ? recordHoldEnd(state, claim, details.reason, details.report) : undefined;
+  const given = wasHeld ? endAttemptsOf(state, claim, details.reason, details.report) : undefined;
+  const report = wasHeld ? recordHoldEnd(state, claim, details.reason, given) : undefined;
   const revokeNote = claim.revocation?.note;
   if (!wasHeld) state.standbys.delete(claim.id);
   const isPlain = report === undefined && revokeNote === undefined;

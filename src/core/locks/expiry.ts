@@ -71,6 +71,7 @@ export function endDueBefore(state: LockState, command: Command, touched: Touche
     case "shrink":
     case "write-note":
     case "reserve-note":
+    case "start-attempt":
     case "start-job":
     case "report-job":
     case "close-session":

@@ -3,11 +3,13 @@
  * fails or stops running. A job's record never affects who holds its lock.
  */
 import { assert } from "../../base/assert.ts";
+import { leasesOf } from "./attempt-store.ts";
 import { ownLiveClaim } from "./claims.ts";
-import type { RemoveJobCommand, ReportJobCommand, StartJobCommand } from "./commands.ts";
-import { jobNameOf, recordStep } from "./job-runs.ts";
+import type { RemoveJobCommand, StartJobCommand } from "./commands.ts";
+import { jobNameOf } from "./hold-reports.ts";
+import type { Job } from "./job-records.ts";
 import type { Outcome } from "./outcomes.ts";
-import { type LockState, tokenNameIn } from "./records.ts";
+import { type Claim, type LockState, tokenNameIn } from "./records.ts";
 
 /** Creates or updates the job's record, and marks the claim as its attempt. Idempotent. */
 export function startJob(state: LockState, command: StartJobCommand): Outcome {
@@ -15,18 +17,34 @@ export function startJob(state: LockState, command: StartJobCommand): Outcome {
   if ("kind" in claim) return claim;
   const name = jobNameOf(claim);
   if (claim.state !== "held" || name === undefined) return { kind: "not-a-job", claim };
-  const { realm } = claim.session;
-  const { wallMs } = state;
-  const known = state.jobs.get(name);
-  const quota = known === undefined ? jobsQuota(state, realm, command.jobsMax) : undefined;
-  if (quota !== undefined) return quota;
-  const job = {
-    ...(known ?? { name, realm, createdWallMs: wallMs, lastSuccessWallMs: undefined, failures: 0, runs: [] }),
-    overdueAfterMs: command.overdueAfterMs,
-    running: known?.running ?? { claimId: claim.id, wallMs, isStep: command.isStep },
-  };
+  const record = jobRecordFor(state, claim, name, command);
+  if ("kind" in record) return record;
+  if (record.schedule !== undefined) return { kind: "job-scheduled" };
+  const running = record.running ?? { claimId: claim.id, wallMs: state.wallMs, isStep: command.isStep };
+  const job = { ...record, running };
   state.jobs.set(name, job);
   return { kind: "job", job };
+}
+
+/** Returns the job's updated or new record, without storing it, or the quota that prevents a new one. */
+export function jobRecordFor(
+  state: LockState,
+  { session: { realm } }: Claim,
+  name: string,
+  { overdueAfterMs, jobsMax }: Pick<StartJobCommand, "overdueAfterMs" | "jobsMax">,
+): Job | Outcome {
+  const known = state.jobs.get(name);
+  if (known !== undefined) return { ...known, overdueAfterMs };
+  const unused = { lastSuccessWallMs: undefined, failures: 0, running: undefined, runs: [] };
+  return (
+    jobsQuota(state, realm, jobsMax) ?? {
+      name,
+      realm,
+      overdueAfterMs,
+      createdWallMs: state.wallMs,
+      ...unused,
+    }
+  );
 }
 
 /** One token may use half of the records. */
@@ -39,20 +57,22 @@ function jobsQuota({ jobs }: LockState, realm: string | undefined, max: number):
   return own < share ? undefined : { kind: "quota", limit: "jobs", max: share, token: tokenNameIn(realm) };
 }
 
-export function reportJob(state: LockState, command: ReportJobCommand): Outcome {
-  const claim = ownLiveClaim(state, command);
-  if ("kind" in claim) return claim;
-  if (claim.state !== "held") return { kind: "not-a-job", claim };
-  recordStep(state, claim, command.report);
-  return { kind: "job-reported", claim };
-}
-
 export function removeJob({ jobs }: LockState, { name }: RemoveJobCommand): Outcome {
   return { kind: "job-removed", wasKnown: jobs.delete(name) };
 }
 
-/** Throws InvariantError unless every attempt, report and standby belongs to a live claim. */
-export function checkJobs({ jobs, reports, standbys, claims }: LockState): void {
+/** Throws InvariantError unless every attempt, report and standby belongs to a live claim or session. */
+export function checkJobs(state: LockState): void {
+  const { jobs, attempts, attemptLeases, reports, standbys, claims, sessionsByRef } = state;
+  for (const [id, hold] of attempts) {
+    const leases = leasesOf(hold);
+    const canEnd = hold.isReleased ? leases.length > 0 : claims.get(id)?.state === "held";
+    assert(canEnd, "an attempt must have a hold or a lease", { id });
+    for (const ref of leases) {
+      const isLive = sessionsByRef.has(ref) && sessionsByRef.get(ref)?.end === undefined;
+      assert(isLive && attemptLeases.get(ref)?.has(id) === true, "a lease must be live and indexed", { id });
+    }
+  }
   for (const { name, running } of jobs.values()) {
     const claim = running && claims.get(running.claimId);
     const isHeld = claim?.state === "held" && jobNameOf(claim) === name;

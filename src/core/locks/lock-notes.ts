@@ -3,7 +3,9 @@
  * hold, and the next holder receives it with the grant. A run-once job reserves the note first. The write
  * that records the job's success then cannot be rejected. See Guarantees §4.
  */
+
 import { present } from "../../base/assert.ts";
+import { recordAttemptKey } from "./attempt-ends.ts";
 import { ownLiveClaim } from "./claims.ts";
 import type { RemoveNotesCommand, ReserveNoteCommand, WriteNoteCommand } from "./commands.ts";
 import { quotaAfterSweep } from "./expiry.ts";
@@ -17,6 +19,13 @@ import { type Claim, type Lock, type LockNote, type LockState, tokenNameIn } fro
 import { progressNotesVersion } from "./versions.ts";
 
 export function writeNote(state: LockState, command: WriteNoteCommand): Outcome {
+  const outcome = maybeWrite(state, command);
+  if (outcome.kind === "noted" && command.attemptId !== undefined)
+    recordAttemptKey(state, outcome.claim, command.attemptId);
+  return outcome;
+}
+
+function maybeWrite(state: LockState, command: WriteNoteCommand): Outcome {
   const target = targetOf(state, command);
   if ("kind" in target) return target;
   const { claim, lock, known } = target;
@@ -64,18 +73,22 @@ function noteAfterWrite(
 }
 
 /**
- * Reports whether the job has already run. If not, reserves quota for its completion note, `text`, so that
- * recording the job cannot fail later in the hold. Idempotent.
+ * Reports whether the job has already run. If not, or for a rerun, reserves quota for its completion note,
+ * `text`, so that recording the job cannot fail later in the hold. Idempotent.
  */
-export function reserveNote(state: LockState, command: ReserveNoteCommand): Outcome {
+export function reserveNote(
+  state: LockState,
+  command: Omit<ReserveNoteCommand, "kind">,
+  isRerun = false,
+): Outcome {
   const target = targetOf(state, command);
   if ("kind" in target) return target;
   const { claim, known } = target;
   const { text, isKey } = command;
   // A number is recorded as a plain note under a reservation, so `isProgress` applies only to keys.
   const isProgress = isKey && known.isProgress === true && state.version >= progressNotesVersion;
-  if ((text === known.text && !isProgress) || (isKey && hasKey(known.keys, text)))
-    return { kind: "note-reserved", claim, isDone: true };
+  const isDone = (text === known.text && !isProgress) || (isKey && hasKey(known.keys, text));
+  if (isDone && !isRerun) return { kind: "note-reserved", claim, isDone: true };
   // A 0.2.0 client stores its job key as a plain note. This job is about to overwrite the note, so add the
   // old one to the recorded keys first.
   const isPlainKey = isKey && known.text !== "" && known.isProgress !== true;
@@ -114,7 +127,10 @@ interface Target {
  * Resolves the command's target lock. If the command names no lock, the target is the claim's only lock. The
  * claim must hold the target exclusively.
  */
-function targetOf(state: LockState, command: WriteNoteCommand | ReserveNoteCommand): Target | Outcome {
+function targetOf(
+  state: LockState,
+  command: Pick<WriteNoteCommand, "sessionId" | "claimId" | "name">,
+): Target | Outcome {
   const claim = ownLiveClaim(state, command);
   if ("kind" in claim) return claim;
   const wanted = command.name === undefined ? undefined : resolveResourceName(state, command.name);

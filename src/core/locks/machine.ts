@@ -13,12 +13,13 @@
  */
 import { assert, present, unreachable } from "../../base/assert.ts";
 import { compareStrings } from "../../base/order.ts";
+import { reportJob, startAttempt } from "./attempts.ts";
 import { acquire, cancel, release, shrink } from "./claims.ts";
 import type { BootstrapCommand, Command, SetSettingsCommand } from "./commands.ts";
 import { dropStaleMarks, endDueBefore, sweep, sweepAll } from "./expiry.ts";
 import { forgetClaims } from "./forget-claims.ts";
 import { grantAvailable } from "./grants.ts";
-import { removeJob, reportJob, startJob } from "./jobs.ts";
+import { removeJob, startJob } from "./jobs.ts";
 import { changeKeys } from "./keys.ts";
 import { removeNotes, reserveNote, writeNote } from "./lock-notes.ts";
 import { withResolvedNames } from "./names.ts";
@@ -155,6 +156,8 @@ function execute(state: LockState, command: Exclude<Command, BootstrapCommand>, 
       return reserveNote(state, command);
     case "remove-notes":
       return removeNotes(state, command);
+    case "start-attempt":
+      return startAttempt(state, command);
     case "start-job":
       return startJob(state, command);
     case "report-job":

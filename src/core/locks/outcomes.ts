@@ -3,7 +3,8 @@
  * exceptions. An outcome refers to the machine's mutable records, so read it synchronously, before the next
  * entry is applied.
  */
-import type { Claim, ClaimEndReason, Job, ResourceDenial, Semaphore, Session, Token } from "./records.ts";
+import type { Job, JobSchedule } from "./job-records.ts";
+import type { Claim, ClaimEndReason, ResourceDenial, Semaphore, Session, Token } from "./records.ts";
 import type { SettingError, Settings } from "./settings.ts";
 
 export type Outcome =
@@ -64,6 +65,22 @@ export type Outcome =
    */
   | { readonly kind: "not-writable"; readonly claim: Claim }
   | { readonly kind: "job"; readonly job: Job }
+  | {
+      readonly kind: "attempt";
+      readonly claim: Claim;
+      /** The job's name, if monitoring was requested. */
+      readonly name?: string;
+      /** False if the scheduled time is done. No attempt has started then. */
+      readonly isDue: boolean;
+      /** Why the attempt does not count for the job. */
+      readonly unmonitored: Outcome | undefined;
+      /** The job's schedule before this start. */
+      readonly previous?: JobSchedule | undefined;
+    }
+  /** The job counts only attempts that pass a schedule. */
+  | { readonly kind: "job-scheduled" }
+  | { readonly kind: "attempts-full" }
+  | { readonly kind: "time-zone-conflict"; readonly stored: string; readonly given: string }
   | { readonly kind: "job-reported"; readonly claim: Claim }
   | {
       readonly kind: "hand-back-ended";

@@ -7,6 +7,7 @@ import type { Scan } from "../../base/scan.ts";
 import type { ClaimTerms, JobReport, LockMode, Metadata, ResourceRequest } from "./commands.ts";
 import type { DeadlineQueue } from "./deadlines.ts";
 import type { FreeSlots } from "./free-slots.ts";
+import type { HoldAttempts, Job } from "./job-records.ts";
 import type { OrderedSet } from "./ordered-set.ts";
 import type { Settings } from "./settings.ts";
 
@@ -426,28 +427,6 @@ export interface ClaimChange {
   readonly revokeNote?: string | undefined;
 }
 
-/** A monitored job. It outlives its lock's record, until an operator removes it. */
-export interface Job {
-  /** The lock's name. */
-  readonly name: string;
-  /** The token that is charged for this record: the one that created it. */
-  readonly realm: string | undefined;
-  readonly overdueAfterMs: number;
-  readonly createdWallMs: number;
-  readonly lastSuccessWallMs: number | undefined;
-  /** The number of unsuccessful runs since the last success. */
-  readonly failures: number;
-  /** The attempt in progress. */
-  readonly running: JobAttempt | undefined;
-  /** The most recent runs, oldest first. */
-  readonly runs: readonly JobRun[];
-}
-
-export interface JobRun extends Omit<JobReport, "key"> {
-  readonly startedWallMs: number;
-  readonly endedWallMs: number;
-}
-
 /**
  * Mutable access to claims and resources, for command handlers. A returned record is valid until the current
  * entry has been applied. The implementation decides how to fit a million records in memory.
@@ -694,6 +673,10 @@ export interface LockState {
   readonly notes: Map<string, LockNote>;
   /** Monitored jobs, by lock name. */
   readonly jobs: Map<string, Job>;
+  /** Attempts, by the claim ID of their hold. */
+  readonly attempts: Map<string, HoldAttempts>;
+  /** The holds that have an open attempt with a lease, by that session's ref. Derived, so snapshots omit it. */
+  readonly attemptLeases: Map<string, Set<string>>;
   /** Reports on holds that have not ended yet, by claim ID. */
   readonly reports: Map<string, JobReport>;
   /** The IDs of the waiting claims that are standbys. */
@@ -758,11 +741,4 @@ export function createClaim(
     end: fields.end,
     revocation: fields.revocation,
   };
-}
-
-export interface JobAttempt {
-  readonly claimId: string;
-  readonly wallMs: number;
-  /** True if the hold outlives the attempt, so that the hold's release does not report on it. */
-  readonly isStep?: boolean | undefined;
 }

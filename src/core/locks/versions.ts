@@ -85,3 +85,6 @@ export const bareTombstonesVersion = 11;
 
 /** First version with `forget-claims`. */
 export const forgetClaimsVersion = 12;
+
+/** First version in which attempts have IDs, and jobs can have schedules. */
+export const attemptsVersion = 12;

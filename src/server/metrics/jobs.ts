@@ -3,28 +3,27 @@
  * callers may read different names.
  */
 import { Gauge, Registry } from "prom-client";
-import { overdueAtOf } from "../../core/locks/job-state.ts";
-import type { Job } from "../../core/locks/records.ts";
+import { isOverdue, type JobStatus, runningSinceOf } from "../../core/locks/job-state.ts";
 import { type MetricName, metricCatalog, metricPrefix } from "./catalog.ts";
 
 /** Each returns undefined if the job has no such series yet. */
 const values = {
-  job_overdue: (job, nowWallMs) => Number(nowWallMs > overdueAtOf(job)),
+  job_overdue: (job, nowWallMs) => Number(isOverdue(job, nowWallMs)),
   job_failures: ({ failures }) => failures,
-  job_running: ({ running }) => Number(running !== undefined),
+  job_running: (job) => Number(runningSinceOf(job) !== undefined),
   job_last_success_timestamp_seconds: ({ lastSuccessWallMs }) =>
     lastSuccessWallMs && lastSuccessWallMs / 1_000,
   job_last_duration_seconds: ({ runs }) => {
     const last = runs.at(-1);
     return last && (last.endedWallMs - last.startedWallMs) / 1_000;
   },
-} satisfies Partial<Record<MetricName, (job: Job, nowWallMs: number) => number | undefined>>;
+} satisfies Partial<Record<MetricName, (job: JobStatus, nowWallMs: number) => number | undefined>>;
 
 export function isJobMetric(name: MetricName): boolean {
   return Object.hasOwn(values, name);
 }
 
-export function renderJobMetrics(jobs: readonly Job[], nowWallMs: number): Promise<string> {
+export function renderJobMetrics(jobs: readonly JobStatus[], nowWallMs: number): Promise<string> {
   const registry = new Registry();
   for (const name of Object.keys(values) as (keyof typeof values)[]) {
     const { help } = metricCatalog[name];

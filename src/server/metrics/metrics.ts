@@ -7,9 +7,9 @@ import { type PerformanceEntry, PerformanceObserver, performance } from "node:pe
 import { Counter, Gauge, type Metric, Registry } from "prom-client";
 import { errorCodes } from "../../api/errors.ts";
 import { memberProblemCodes, rankFor } from "../../base/member-problems.ts";
-import { jobStateOf, jobStates } from "../../core/locks/job-state.ts";
+import { type JobStatus, jobStateOf, jobStates } from "../../core/locks/job-state.ts";
 import type { Outcome } from "../../core/locks/outcomes.ts";
-import type { ClaimChange, Job, LockState } from "../../core/locks/records.ts";
+import type { ClaimChange, LockState } from "../../core/locks/records.ts";
 import type { NodeCertificates } from "../certs/folder.ts";
 import type { IssuerStatus } from "../identity/contract.ts";
 import type { MemberStatus, NodeStatus } from "../node/contract.ts";
@@ -32,7 +32,7 @@ export interface Gauges {
   readonly longestWaitMs: number;
   readonly locks: number;
   readonly semaphores: number;
-  readonly jobs: readonly Job[];
+  readonly jobs: readonly JobStatus[];
   readonly notes: number;
   readonly noteBytes: number;
   readonly noteBytesMax: number;

@@ -3,6 +3,7 @@
  * commands that free something, and for the record that work has finished: a job whose record is rejected runs
  * again. Records get only a part of the reserve, so that they cannot keep releases out.
  */
+import { attemptsOf, isOpen } from "../../core/locks/attempt-store.ts";
 import type { WriteNoteCommand } from "../../core/locks/commands.ts";
 import { noteNameOf } from "../../core/locks/note-store.ts";
 import type { Claim, ReadableState } from "../../core/locks/records.ts";
@@ -63,6 +64,8 @@ function recordKeyOf(state: ReadableState, proposal: Proposal): string | undefin
   if (proposal.kind !== "write-note" && proposal.kind !== "report-job") return undefined;
   const claim = state.claims.get(proposal.claimId);
   if (claim?.state !== "held" || claim.session.id !== proposal.sessionId) return undefined;
+  const attempt = attemptsOf(state, claim).find(({ id }) => id === proposal.attemptId);
+  if (attempt !== undefined && isOpen(attempt)) return `${proposal.kind} ${claim.id} ${attempt.id}`;
   if (proposal.kind === "report-job") return `report ${claim.id}`;
   if (!isReservedNote(state, claim, proposal)) return undefined;
   return `${proposal.isKey === true ? "key" : "number"} ${claim.id}`;

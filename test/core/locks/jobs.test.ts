@@ -1,8 +1,8 @@
 /** Tests monitored jobs in the lock machine. */
 import { describe, expect, it } from "vitest";
 import type { JobReport } from "../../../src/core/locks/commands.ts";
+import type { Job } from "../../../src/core/locks/job-records.ts";
 import { jobStateOf } from "../../../src/core/locks/job-state.ts";
-import type { Job } from "../../../src/core/locks/records.ts";
 import { type AcquireOptions, Bench } from "./bench.ts";
 
 const overdueAfterMs = 60_000;
@@ -46,7 +46,7 @@ class Jobs extends Bench {
   }
 
   stateAfter(ms: number): string {
-    return jobStateOf(this.job, this.state.wallMs + ms);
+    return jobStateOf({ ...this.job, attempts: [] }, this.state.wallMs + ms);
   }
 }
 

@@ -11,6 +11,7 @@ import { type Claim, isKey, realmOf } from "../../../src/core/locks/records.ts";
 import { stateHash } from "../../../src/core/locks/snapshot/hash.ts";
 import {
   acksVersion,
+  attemptsVersion,
   forgetClaimsVersion,
   jobsVersion,
   killGoneVersion,
@@ -98,6 +99,7 @@ export class RandomLog {
     const what = between(0, 99);
     if (what < 40) return this.#acquire();
     if (version >= notesVersion && chance(0.15)) return this.#writeNote();
+    if (version >= attemptsVersion && chance(0.25)) return this.#attemptCommand();
     if (version >= jobsVersion && chance(0.25)) return this.#jobCommand();
     if (version >= revokeByFenceVersion && chance(0.06)) return this.#commandByFence();
     if (version >= forgetClaimsVersion && chance(0.05))
@@ -165,6 +167,40 @@ export class RandomLog {
     const fence = pick([latest, ...barriers.keys()]);
     if (chance(0.8)) return { kind: "end-hand-back", name: pick(names), fence, note: "" };
     return { kind: "revoke", claimId: this.#pickClaim().claimId, inMs: 0, note: "", isGone: false, fence };
+  }
+
+  #attemptCommand(): Proposal {
+    const { pick, chance, between } = this.#random;
+    const ids = { ...this.#pickClaim(), attemptId: pick(["x", "y", "z"]) };
+    if (chance(0.3))
+      return {
+        kind: "report-job",
+        ...ids,
+        report: { outcome: pick(jobOutcomes), error: pick([undefined, "why"]) },
+      };
+    if (chance(0.2))
+      return { kind: "write-note", ...ids, name: undefined, text: "k", seen: undefined, isKey: true };
+    const wallMs = between(1, 4);
+    const schedule = {
+      expression: "* * * * *",
+      timeZone: pick(["UTC", "Asia/Tokyo"]),
+      wallMs,
+      nextWallMs: wallMs + 1,
+      isZoneDefaulted: chance(0.3),
+      isRerun: chance(0.2),
+      noteBytesMax: undefined,
+    };
+    return {
+      kind: "start-attempt",
+      ...ids,
+      isStep: chance(0.6),
+      name: undefined,
+      jobsMax: 2,
+      leaseRef: chance(0.6) ? this.bench.state.sessions.get(this.#session())?.ref : undefined,
+      ...(chance(0.3)
+        ? { key: `${wallMs}`, overdueAfterMs: 1_000, schedule }
+        : { key: pick([undefined, "k"]), overdueAfterMs: pick([undefined, 9_000]), schedule: undefined }),
+    };
   }
 
   #jobCommand(): Proposal {

@@ -54,6 +54,8 @@ export interface Launch {
   /** Signal names, without the SIG prefix. */
   readonly ignored: readonly string[];
   readonly environment: Readonly<Record<string, string | undefined>>;
+  /** Replaces this process's stderr. */
+  readonly stderrFd?: number | undefined;
   readonly hasOwnSession: boolean;
   readonly isNested: boolean;
   readonly termination: Termination;
@@ -143,10 +145,10 @@ function childOf(child: ChildProcess, pid: number, tree: ProcessTree, watchdog: 
 }
 
 function tryToSpawn(launch: Launch): ChildProcess {
-  const { environment, hasOwnSession } = launch;
+  const { environment, hasOwnSession, stderrFd = 2 } = launch;
   const { file, args } = launch.ignored.length === 0 ? launch : ignoring(launch);
   try {
-    return spawn(file, args, { stdio: "inherit", detached: hasOwnSession, env: { ...environment } });
+    return spawn(file, args, { stdio: [0, 1, stderrFd], detached: hasOwnSession, env: { ...environment } });
   } catch (error) {
     throw cannotExecute(file, error as NodeJS.ErrnoException);
   }

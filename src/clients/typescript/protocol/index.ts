@@ -2,7 +2,13 @@
 
 export { follow, type LongPollGet, orderedChanges, pollChanges } from "./changes.ts";
 export { createClaims, failureOf, noResponseOf } from "./claims.ts";
-export { type JobReport, releaseWithReport, reportStep, startJob, startJobTimeoutMs } from "./job-reports.ts";
+export {
+  type JobReport,
+  type RequestLimits,
+  releaseWithReport,
+  reportStep,
+  startJobTimeoutMs,
+} from "./job-reports.ts";
 export { closeNamed, namedOwnerId, namedSessionId } from "./named-session.ts";
 export { olderLeader, writeNote } from "./notes.ts";
 export { sendWithFallback } from "./older-nodes.ts";

@@ -11,6 +11,9 @@ export interface JobReport {
   readonly jobKey?: string | undefined;
   /** The command's own exit code. */
   readonly exitCode?: number | undefined;
+  /** Not sent in a release, which ends the attempt of the hold's owner. */
+  readonly attemptId?: string | undefined;
+  readonly error?: string | undefined;
 }
 
 export interface ReportedHold {
@@ -18,12 +21,12 @@ export interface ReportedHold {
   readonly claimId: string;
 }
 
-interface Limits {
+export interface RequestLimits {
   readonly timeoutMs: number;
   readonly signal?: AbortSignal;
 }
 
-/** Limits how long monitoring can delay a job. */
+/** RequestLimits how long monitoring can delay a job. */
 export function startJobTimeoutMs(clientTimeoutMs = defaultTimeoutMs): number {
   return Math.max(clientTimeoutMs, 3_000);
 }
@@ -32,7 +35,7 @@ export function startJob(
   send: SendRequest,
   { sessionId, claimId }: ReportedHold,
   attempt: { readonly overdueAfterMs: number; readonly step?: boolean },
-  limits: Limits,
+  limits: RequestLimits,
 ): Promise<ApiResponse> {
   const path = `/v1/claims/${claimId}:start-job`;
   return send({ method: "POST", path, sessionId, body: attempt, ...limits });
@@ -43,7 +46,7 @@ export function reportStep(
   send: SendRequest,
   { sessionId, claimId }: ReportedHold,
   report: JobReport,
-  limits: Limits,
+  limits: RequestLimits,
 ): Promise<ApiResponse> {
   const path = `/v1/claims/${claimId}:report`;
   return send({ method: "POST", path, sessionId, body: { ...report }, ...limits });
@@ -53,13 +56,13 @@ export function releaseWithReport(
   send: SendRequest,
   { sessionId, claimId }: ReportedHold,
   report: JobReport,
-  limits: Limits,
+  limits: RequestLimits,
 ): Promise<ApiResponse> {
   const request = { method: "DELETE", path: `/v1/claims/${claimId}`, sessionId, ...limits } as const;
   // Release 0.4.0 accepts only the exit code, and earlier ones accept neither.
   return sendWithFallback(
     send,
-    { ...request, body: { ...report } },
+    { ...request, body: { ...report, attemptId: undefined } },
     { ...request, body: { exitCode: report.exitCode } },
     request,
   );

@@ -18,6 +18,8 @@ export interface OnceMarker {
    * job key.
    */
   readonly number: number | undefined;
+  /** The attempt that records the note. */
+  readonly attemptId?: string | undefined;
 }
 
 /** A hold, and the lock whose note it reads or writes. */
@@ -78,14 +80,16 @@ export async function recordOnce(
   hold: NoteHold,
   marker: OnceMarker,
 ): Promise<ApiResponse> {
-  if (marker.number === undefined) return writeNote(send, { ...hold, note: marker.note, once: true });
+  const { attemptId } = marker;
+  if (marker.number === undefined)
+    return writeNote(send, { ...hold, note: marker.note, once: true, attemptId });
   for (;;) {
     const replaces = await currentNote(send, hold.lock);
     if (typeof replaces !== "string") return replaces;
     // A nested job may have recorded a higher number. Rewriting that number still verifies that the lock is
     // held.
     const note = compare(marker, replaces).kind === "superseded" ? replaces : marker.note;
-    const response = await writeNote(send, { ...hold, note, replaces });
+    const response = await writeNote(send, { ...hold, note, replaces, attemptId });
     if (problemOf(response).code !== "note-changed") return response;
   }
 }

@@ -31,6 +31,8 @@ export function createLockState(options: TableOptions = {}): LockState {
     barriers: new Map(),
     notes: new Map(),
     jobs: new Map(),
+    attempts: new Map(),
+    attemptLeases: new Map(),
     reports: new Map(),
     acknowledged: new Set(),
     standbys: new Set(),

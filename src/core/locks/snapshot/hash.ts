@@ -8,6 +8,7 @@ import { assert } from "../../../base/assert.ts";
 import { createHasher, type Hasher, hashHex } from "../../../base/hash.ts";
 import { compareStrings } from "../../../base/order.ts";
 import type { JobReport, Metadata } from "../commands.ts";
+import type { Attempt, HoldAttempts, Job, JobRun } from "../job-records.ts";
 import type { PackedHold } from "../packed/held-claims.ts";
 import { listsOf } from "../packed/session-claims.ts";
 import type {
@@ -15,7 +16,6 @@ import type {
   Claim,
   ClaimedResource,
   ClaimRejection,
-  Job,
   LockState,
   PlainClaim,
   Resource,
@@ -110,6 +110,7 @@ function hashSessions(hasher: Hasher, state: LockState, sum?: ResourceSum): void
     if (isProgress === true) hasher.text("progress");
   }
   for (const job of state.jobs.values()) hashJob(hasher.text("job"), job);
+  for (const hold of state.attempts.values()) hashAttempts(hasher.text("attempts"), hold);
   for (const [claimId, report] of state.reports) hashReport(hasher.text("report").text(claimId), report);
   for (const claimId of state.standbys) hasher.text("standby").text(claimId);
   for (const claimId of state.acknowledged) hasher.text("acknowledged").text(claimId);
@@ -121,7 +122,35 @@ function hashJob(hasher: Hasher, job: Job): void {
   hashOptional(hasher, job.realm);
   hashOptional(hasher, job.running?.claimId);
   if (job.running?.isStep === true) hasher.text("step");
-  for (const run of job.runs) hashReport(hasher.uint(run.startedWallMs).uint(run.endedWallMs), run);
+  for (const run of job.runs) hashRun(hasher, run);
+  if (job.schedule === undefined) return;
+  const { expression, timeZone, dueWallMs, doneWallMs = -1 } = job.schedule;
+  hasher.text("schedule").text(expression).text(timeZone).uint(dueWallMs).uint(doneWallMs);
+}
+
+function hashRun(hasher: Hasher, run: JobRun): void {
+  hashReport(hasher.uint(run.startedWallMs).uint(run.endedWallMs), run);
+  if (run.details === undefined) return;
+  const { attemptId, key, host, isManual, error } = run.details;
+  hasher.text(host).uint(Number(isManual));
+  for (const text of [attemptId, key, error]) hashOptional(hasher, text);
+}
+
+function hashAttempts(
+  hasher: Hasher,
+  { claimId, sessionId, realm, isReleased, attempts }: HoldAttempts,
+): void {
+  hashOptional(hasher.text(claimId).text(sessionId).uint(Number(isReleased)), realm);
+  for (const attempt of attempts) hashAttempt(hasher, attempt);
+}
+
+function hashAttempt(hasher: Hasher, attempt: Attempt): void {
+  const { id, host, jobName, key, leaseRef, occurrence, end } = attempt;
+  hasher.text(id).text(host).uint(attempt.startedWallMs).uint(attempt.startedRevision);
+  hasher.uint(Number(attempt.isStep)).uint(Number(attempt.isRecorded));
+  for (const text of [jobName, key, leaseRef, end?.outcome]) hashOptional(hasher, text);
+  for (const number of [occurrence?.wallMs, occurrence?.nextWallMs, end?.aliveRevision])
+    hasher.uint(number ?? -1);
 }
 
 function hashReport(hasher: Hasher, { outcome, cause, exitCode = -1, key }: JobReport): void {

@@ -4,6 +4,7 @@
  */
 
 import { errorMessageOf } from "../../../base/error-message.ts";
+import { storeAttempts } from "../attempt-store.ts";
 import { addBarrier } from "../barriers.ts";
 import type { ResourceRequest } from "../commands.ts";
 import { checkLockState } from "../invariants.ts";
@@ -95,9 +96,14 @@ export class ImageReader {
         return storeNote(this.#state, note);
       }
       case "job": {
-        const { kind: _, ...job } = record;
+        const { kind: _, runDetails, ...job } = record;
         if (this.#state.jobs.has(job.name)) throw new ImageError(`duplicate job ${job.name}`);
-        return void this.#state.jobs.set(job.name, job);
+        const runs = job.runs.map((run, i) => ({ ...run, details: runDetails?.[i] }));
+        return void this.#state.jobs.set(job.name, { ...job, runs });
+      }
+      case "attempts": {
+        const { kind: _, ...hold } = record;
+        return storeAttempts(this.#state, hold);
       }
       case "report":
         return void this.#state.reports.set(record.claimId, record.report);

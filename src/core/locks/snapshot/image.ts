@@ -11,14 +11,15 @@
  * else. The lock machine version precedes the records, in the snapshot header, so a build that does not
  * support it stops reading there.
  */
+
 import { compareStrings } from "../../../base/order.ts";
 import type { JobReport } from "../commands.ts";
+import type { HoldAttempts, Job, JobRun, RunDetails } from "../job-records.ts";
 import { listsOf } from "../packed/session-claims.ts";
 import type {
   Barrier,
   Claim,
   ClaimedResource,
-  Job,
   Lock,
   LockMarks,
   LockNote,
@@ -43,7 +44,8 @@ export type ImageRecord =
   | ClaimListImage
   | BarrierImage
   | NoteImage
-  | ({ readonly kind: "job" } & Job)
+  | JobImage
+  | ({ readonly kind: "attempts" } & HoldAttempts)
   | { readonly kind: "report"; readonly claimId: string; readonly report: JobReport }
   | { readonly kind: "standbys"; readonly claimIds: readonly string[] }
   | { readonly kind: "acknowledged"; readonly claimIds: readonly string[] };
@@ -155,7 +157,8 @@ export function* imageOf(state: LockState): Generator<ImageRecord, void, undefin
         yield { kind, name: resource.name, claimIds };
   for (const barrier of state.barriers.values()) yield barrierImage(barrier);
   for (const note of state.notes.values()) yield { kind: "note", ...note };
-  for (const job of state.jobs.values()) yield { kind: "job", ...job };
+  for (const job of state.jobs.values()) yield jobImageOf(job);
+  for (const hold of state.attempts.values()) yield { kind: "attempts", ...hold };
   for (const [claimId, report] of state.reports) yield { kind: "report", claimId, report };
   for (const claimIds of inChunks(state.standbys)) yield { kind: "standbys", claimIds };
   for (const claimIds of inChunks(state.acknowledged)) yield { kind: "acknowledged", claimIds };
@@ -240,4 +243,17 @@ function barrierImage(barrier: Barrier): BarrierImage {
 function* inChunks(ids: Iterable<string>): Generator<readonly string[], void, undefined> {
   const all = [...ids];
   for (let from = 0; from < all.length; from += idsMax) yield all.slice(from, from + idsMax);
+}
+
+/** The layout of a run cannot grow, so the runs' details are a list of their own. */
+interface JobImage extends Job {
+  readonly kind: "job";
+  readonly runs: readonly Omit<JobRun, "details">[];
+  readonly runDetails?: readonly (RunDetails | undefined)[] | undefined;
+}
+
+function jobImageOf(job: Job): JobImage {
+  if (job.runs.every(({ details }) => details === undefined)) return { kind: "job", ...job };
+  const runs = job.runs.map(({ details: _, ...run }) => run);
+  return { kind: "job", ...job, runs, runDetails: job.runs.map(({ details }) => details) };
 }

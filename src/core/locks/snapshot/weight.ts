@@ -21,7 +21,10 @@ export function weightWithin(state: ReadableState, max: number): number | undefi
   let length = 0;
   for (const session of sessionsByRef.values()) length += sessionTextLength(session);
   for (const claim of claims.values()) length += lengthOf(claim);
-  for (const { runs } of jobs.values()) length += 100 * runs.length;
+  for (const { runs } of jobs.values())
+    for (const { details } of runs)
+      length += details === undefined ? 100 : 200 + (details.error?.length ?? 0);
+  for (const { attempts } of state.attempts.values()) length += lengthPerRecord * attempts.length;
   weight += length / lengthPerRecord;
   return weight > max ? undefined : weight;
 }

@@ -24,7 +24,9 @@ export const runVariables = {
     "The lock's note at the time of the grant, or empty. A run for permits passes on the enclosing run's.",
   HOLDFAST_CLAIM: "The claim ID.",
   HOLDFAST_CLAIMS: "All enclosing runs' claim IDs, space-separated, for nested runs.",
-  HOLDFAST_MONITORED: "Those with `--overdue-after`.",
+  HOLDFAST_MONITORED: "Those of monitored jobs.",
+  HOLDFAST_SCHEDULED_AT:
+    "With `--schedule`, the scheduled time that the run is for, such as `2027-01-04T03:00:00Z`.",
   HOLDFAST_RUNS: "Random markers by which runs recognize their processes.",
   HOLDFAST_SESSION: "The session ID. It is a secret: it can release the lock.",
   HOLDFAST_RUN_SESSION: "The same, if run-owned.",

@@ -2,6 +2,7 @@
  * Converts state machine rejections into problem documents. Details are taken from the outcome, because the
  * state may have changed since the entry was applied.
  */
+
 import { unreachable } from "../../../../base/assert.ts";
 import type { Outcome } from "../../../../core/locks/outcomes.ts";
 import type { Claim, ClaimRejection, Session } from "../../../../core/locks/records.ts";
@@ -9,7 +10,7 @@ import type { NotLeading, Reply, View } from "../../../node/contract.ts";
 import type { HttpServerOptions } from "../contract.ts";
 import type { ResponseBudget } from "../load-shedding/response-budget.ts";
 import { chosenClaimId } from "../request/session-ref.ts";
-import { type Problem, type ProblemFields, reportBug } from "./problems.ts";
+import { invalid, type Problem, type ProblemFields, reportBug } from "./problems.ts";
 import { ackView, claimView, endedSessionView, obstacleView } from "./views.ts";
 
 // CLIs before 0.3.0 recognize these errors by "No session" and "No semaphore" at the start of `detail`.
@@ -157,6 +158,21 @@ export function problemForOutcome(outcome: Outcome, view: View, budget?: Respons
           "The claim must be held. A monitored job also needs a claim for exactly one lock, in exclusive mode.",
         fields: { errors: [{ path: "id", message: "must be a held claim for one exclusive lock" }] },
       };
+    case "job-scheduled":
+      return {
+        code: "config-conflict",
+        detail:
+          "The job has a schedule, and counts only runs that pass one. To drop it, run `holdfast jobs rm NAME`.",
+      };
+    case "time-zone-conflict": {
+      const message = `must be given, because the job's is ${outcome.stored}, but this host's is ${outcome.given}`;
+      return invalid("/schedule/timeZone", message).problem;
+    }
+    case "attempts-full":
+      return {
+        code: "quota",
+        detail: "Too many attempts are in progress. Release the holds of dead pipelines.",
+      };
     case "kind-mismatch":
       return kindMismatch(outcome.name, outcome.is);
     case "semaphore-unknown":
@@ -207,6 +223,7 @@ export function problemForOutcome(outcome: Outcome, view: View, budget?: Respons
     case "noted":
     case "note-reserved":
     case "notes-removed":
+    case "attempt":
     case "job":
     case "job-reported":
     case "job-removed":

@@ -136,6 +136,7 @@ const holderRoutes: ReadonlySet<RouteId> = new Set([
   "shrink-claim",
   "write-note",
   "reserve-note",
+  "start-attempt",
   "start-job",
   "report-job",
   "sign-claim",

@@ -159,7 +159,8 @@ export function releaseClaim(exchange: Exchange<"release-claim">): void {
   const { version } = exchange.node.staleView().state;
   const exitCode = version >= exitCodeVersion ? body.exitCode : undefined;
   const { outcome: reported } = body;
-  const report = version >= jobsVersion && reported !== undefined ? jobReportOf(reported, body) : undefined;
+  const report =
+    version >= jobsVersion && reported !== undefined ? jobReportOf(reported, body, version) : undefined;
   exchange.write(
     { kind: "release", sessionId, claimId, exitCode, ...(report && { report }) },
     ({ outcome, view }) => {

@@ -5,7 +5,7 @@ import { isWellFormed, utf8Length } from "../../../../api/names.ts";
 import { resolveResourceName } from "../../../../core/locks/names.ts";
 import { visibleNote } from "../../../../core/locks/note-store.ts";
 import type { Outcome } from "../../../../core/locks/outcomes.ts";
-import { notesVersion, onceVersion } from "../../../../core/locks/versions.ts";
+import { attemptsVersion, notesVersion, onceVersion } from "../../../../core/locks/versions.ts";
 import type { View } from "../../../node/contract.ts";
 import type { Exchange } from "../exchange.ts";
 import { problemForOutcome } from "../render/outcomes.ts";
@@ -30,7 +30,8 @@ export function writeNote(exchange: Exchange<"write-note">): void {
   // completes, the leader checks it approximately before proposing.
   if (isOlder && bytesMax !== undefined && fields.text !== "" && view.state.noteBytes > bytesMax)
     return reject(exchange, { kind: "quota", limit: "noteBytes", max: bytesMax }, view);
-  const newer = isOlder ? undefined : { bytesMax, isKey: once || undefined, replaces };
+  const attemptId = view.state.version < attemptsVersion ? undefined : exchange.request.body.attemptId;
+  const newer = isOlder ? undefined : { bytesMax, isKey: once || undefined, replaces, attemptId };
   exchange.write({ kind: "write-note", ...fields, seen, ...newer }, ({ outcome, view: after }) => {
     if (outcome.kind === "noted") respondWithClaim(exchange, outcome.claim, after);
     else reject(exchange, outcome, after);

@@ -5,6 +5,7 @@
 
 import type { Exchange } from "../exchange.ts";
 import type { Dispatch, HandlerRequest, NodeRoute } from "../handler-request.ts";
+import { reportJob, startAttempt, startJob } from "./attempts.ts";
 import { confirmBackup, getBackup, makeSnapshot } from "./backup.ts";
 import { batch } from "./batch.ts";
 import { getChanges } from "./changes.ts";
@@ -12,7 +13,7 @@ import { acquireLock, acquireSemaphore, claim, getClaim, releaseClaim, shrinkCla
 import { getCluster, transferLeadership } from "./cluster.ts";
 import { connect } from "./connect.ts";
 import { getHistory, getHistoryStats } from "./history.ts";
-import { listJobs, removeJob, reportJob, startJob } from "./jobs.ts";
+import { listJobs, removeJob } from "./jobs.ts";
 import { deleteMember, postMembers } from "./members.ts";
 import { listNotes, removeNotes } from "./note-lists.ts";
 import { reserveNote, writeNote } from "./notes.ts";
@@ -63,6 +64,7 @@ export const handlers: { readonly [Id in NodeRoute]: Handler<Id> } = {
   "reserve-note": reserveNote,
   "list-notes": listNotes,
   "remove-notes": removeNotes,
+  "start-attempt": startAttempt,
   "start-job": startJob,
   "report-job": reportJob,
   "list-jobs": listJobs,

@@ -1,0 +1,61 @@
+/** `--schedule`: validates it without the cluster, and derives the defaults that it implies. */
+import { overdueAfterMsMax, overdueAfterMsMin } from "../../api/names.ts";
+import { usageError } from "../exit-codes.ts";
+import type { RunOptions, RunPlan } from "./plan.ts";
+
+/** Long enough to outlast a restart of the whole cluster. */
+export const scheduledTtlMs = 120_000;
+const dueWithinMsDefault = 3_600_000;
+
+export interface ScheduledRun {
+  readonly schedule: NonNullable<RunPlan["schedule"]>;
+  /** The wall time until which to retry an unreachable cluster. */
+  readonly retryUntilMs: number;
+}
+
+const flags: Readonly<Record<string, string>> = {
+  "/schedule/expression": "--schedule",
+  "/schedule/timeZone": "--time-zone",
+  "/schedule/startedAtMs": "this host's time",
+};
+
+export function scheduleFlagOf(path: string): string {
+  return flags[path] ?? path;
+}
+
+/** Returns undefined without `--schedule`. Throws a usage error. */
+export async function scheduledRunOf(options: RunOptions): Promise<ScheduledRun | undefined> {
+  const { schedule: given, timeZone: zone, dueWithin, maxHold = dueWithinMsDefault, rerun } = options;
+  if (given === undefined) {
+    if ((zone ?? dueWithin ?? rerun) === undefined) return undefined;
+    throw usageError("--time-zone, --due-within and --rerun require --schedule");
+  }
+  if ((options.once ?? options.newer ?? options.overdueAfter) !== undefined)
+    throw usageError("--schedule sets the key and the deadline: remove --once, --newer and --overdue-after");
+  if (options.shared === true || (options.permits ?? options.slots) !== undefined)
+    throw usageError("--schedule requires an exclusive lock: remove -s, --permits and --slots");
+  const dueWithinMs = Math.min(Math.max(dueWithin ?? maxHold, overdueAfterMsMin), overdueAfterMsMax);
+  if (dueWithin !== undefined && dueWithin !== dueWithinMs)
+    throw usageError("--due-within must be between 1s and 400d");
+  // Other runs start faster without this module.
+  const { parseSchedule } = await import("../../server/schedules/schedule.ts");
+  const parsed = parseSchedule(given, zone ?? Intl.DateTimeFormat().resolvedOptions().timeZone ?? "");
+  if ("message" in parsed) {
+    const why =
+      parsed.field === "timeZone" && zone === undefined ? "this host's time zone is unknown, so " : "";
+    throw usageError(`${why}${scheduleFlagOf(`/schedule/${parsed.field}`)} ${parsed.message}`);
+  }
+  const { expression, timeZone } = parsed;
+  const startedAtMs = Math.floor(Date.now() - performance.now());
+  return {
+    schedule: {
+      expression,
+      timeZone,
+      startedAtMs,
+      dueWithinMs,
+      timeZoneDefaulted: zone === undefined,
+      rerun: rerun === true,
+    },
+    retryUntilMs: Math.min(startedAtMs + dueWithinMs, parsed.occurrenceAt(startedAtMs).nextWallMs),
+  };
+}

@@ -1,0 +1,102 @@
+/**
+ * One attempt under a hold, for the library and the CLI: its start, its lease, and the fields that tie its report
+ * to that start. On a cluster before 0.6.0, an attempt has no ID.
+ */
+import { jobErrorBytesMax } from "../../../api/names.ts";
+import type { StartAttemptBody } from "../../../api/schemas.ts";
+import type { AttemptStartView } from "../../../api/types.ts";
+import { isUnsuccessful } from "../../../base/job-outcomes.ts";
+import { type JobReport, type RequestLimits, startJob } from "../protocol/job-reports.ts";
+import { isUnsupported } from "../protocol/notes.ts";
+import type { OnceMarker } from "../protocol/once-keys.ts";
+import type { SendRequest } from "../routing/try.ts";
+import type { ClientSession } from "../session/session.ts";
+import { randomHex } from "../transport/host.ts";
+import { type ApiResponse, viewOf } from "../values/responses.ts";
+
+export interface AttemptPlan {
+  readonly lock: string | undefined;
+  readonly jobKey: string | undefined;
+  readonly overdueAfterMs: number | undefined;
+  readonly schedule: StartAttemptBody["schedule"];
+}
+
+export type AttemptStart =
+  | ({ readonly kind: "started" } & Omit<AttemptStartView, "claimId">)
+  /** The cluster's nodes must run at least this release. */
+  | { readonly kind: "unsupported"; readonly release: string }
+  | { readonly kind: "rejected"; readonly response: ApiResponse };
+
+export class JobAttempt {
+  readonly #session: ClientSession;
+  readonly #claimId: string;
+  readonly #isStep: boolean;
+  #id: string | undefined;
+  #isConfirmed = false;
+  #lease: ClientSession | undefined;
+  #renewing: Promise<unknown> | undefined;
+
+  constructor(session: ClientSession, claimId: string, isStep: boolean) {
+    this.#session = session;
+    this.#claimId = claimId;
+    this.#isStep = isStep;
+  }
+
+  /** True if the cluster has, or may have, recorded the start under an ID. */
+  get hasId(): boolean {
+    return this.#id !== undefined;
+  }
+
+  /** Rejects if `send` does. The caller must call `close` in any case. */
+  async start(send: SendRequest, plan: AttemptPlan, limits: RequestLimits): Promise<AttemptStart> {
+    const { overdueAfterMs, schedule } = plan;
+    const [sessionId, claimId, step] = [this.#session.id, this.#claimId, this.#isStep];
+    this.#id = randomHex(this.#session.clock.host, 8);
+    // Without a lease, a killed step is noticed only when the hold ends.
+    if (step && (overdueAfterMs ?? schedule) !== undefined)
+      this.#lease = await this.#session.openSibling(limits).catch(() => undefined);
+    const body = { ...plan, attemptId: this.#id, step, leaseRef: this.#lease?.ref };
+    const response = await send({
+      method: "POST",
+      path: `/v1/claims/${claimId}:start-attempt`,
+      sessionId,
+      body,
+      ...limits,
+    });
+    const view = viewOf<AttemptStartView>(response);
+    this.#isConfirmed = view !== undefined;
+    if (view !== undefined) return { kind: "started", ...view };
+    if (!isUnsupported(response)) return { kind: "rejected", response };
+    this.#id = undefined;
+    await this.close();
+    if (overdueAfterMs === undefined) return { kind: "unsupported", release: "0.6.0" };
+    const older = await startJob(send, { sessionId, claimId }, { overdueAfterMs, step }, limits);
+    if (older.status === 200) return { kind: "started", due: true, warnings: [] };
+    return older.status === 404
+      ? { kind: "unsupported", release: "0.5.0" }
+      : { kind: "rejected", response: older };
+  }
+
+  /** Makes the record of the job's key count as this attempt's success. */
+  ownMarker(marker: OnceMarker): OnceMarker {
+    return this.#isConfirmed ? { ...marker, attemptId: this.#id } : marker;
+  }
+
+  /** Adds the ID, and the reason for a failure if the cluster can store it. */
+  ownReport(report: JobReport, error?: string): JobReport {
+    const isKept = this.#isConfirmed && isUnsuccessful(report.outcome) && error !== undefined;
+    return { ...report, attemptId: this.#id, ...(isKept && { error: error.slice(-jobErrorBytesMax) }) };
+  }
+
+  /** Renews the lease early. The cluster tells a parallel step from a retry by this sign of life. */
+  renew(): void {
+    this.#renewing ??= this.#lease?.verify().finally(() => {
+      this.#renewing = undefined;
+    });
+  }
+
+  /** Ends the lease. An attempt that has not reported by now is lost. */
+  async close(): Promise<void> {
+    await this.#lease?.close();
+  }
+}
