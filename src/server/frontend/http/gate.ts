@@ -42,7 +42,7 @@ export function checkRequest(
     (isProbe ? undefined : checkSender(context, message, target, identified)) ??
     (isProbe || hasSlot(message, requestClass, fairnessKeyOf(caller))
       ? undefined
-      : tooManyClients(options)) ??
+      : noSlot(message, options)) ??
     validateTarget(target.target, limits.urlCharacters);
   if (problem !== undefined) return rejected(problem);
   if (match.kind !== "route") return rejected(unmatched(match, message.method ?? "GET"));
@@ -76,6 +76,13 @@ function hasSlot({ socket }: IncomingMessage, requestClass: RequestClass, owner:
   return (
     !wasDeniedSlot(socket) || (requestClass !== "ordinary" && takeReservedSlot(socket, owner, requestClass))
   );
+}
+
+/** A connection that closed while its request was queued has lost its slot, but no limit has been reached. */
+function noSlot({ socket }: IncomingMessage, options: HttpServerOptions): Problem {
+  return socket.destroyed
+    ? { code: "bad-request", detail: "The connection has closed." }
+    : tooManyClients(options);
 }
 
 export function tooManyClients({ connections }: HttpServerOptions): Problem {
