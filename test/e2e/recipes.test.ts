@@ -129,9 +129,17 @@ test("the self-locking line in docs/guides/migrating.md takes the lock and prese
   expect(linesOf(join(path, "said"))).toEqual(["nightly: a b, c"]);
 });
 
+/** Gives each test a job of its own, whose next time is a day away. */
+function cronDirectory(name: string, standIns: Readonly<Record<string, string>>): string {
+  const now = new Date();
+  const script = (files().get("nightly.sh") ?? "")
+    .replace("cron/nightly", `cron/${name}`)
+    .replace("'0 3 * * 1-5'", `'${now.getUTCMinutes()} ${now.getUTCHours()} * * *' --time-zone UTC --ttl 8s`);
+  return directory(name, { ...standIns, "nightly.sh": script });
+}
+
 test("cron recipe: if the first host dies mid-job, one other host does the work and the rest skip it", async () => {
-  const path = directory("cron", {
-    date: "echo 2027-01-31\n",
+  const path = cronDirectory("nightly", {
     report: 'echo "$NAME $$" >> log; [ "$NAME" = first ] && exec sleep 1000; sleep 0.5; echo done >> log\n',
   });
   const host = (NAME: string): RunningProcess =>
@@ -156,8 +164,7 @@ test("cron recipe: if the first host dies mid-job, one other host does the work 
 });
 
 test("cron recipe: a failed report is retried by the next host", async () => {
-  const path = directory("failing", {
-    date: "echo 2027-02-01\n",
+  const path = cronDirectory("failing", {
     report: "echo tried >> log; [ $(wc -l < log) -gt 1 ]\n",
   });
   const host = () => sh(path, "nightly.sh", { PATH: `${path}:${path}/bin:${process.env["PATH"]}` }).ended;
@@ -169,8 +176,7 @@ test("cron recipe: a failed report is retried by the next host", async () => {
 });
 
 test("cron recipe: work that outlives the report's shell finishes before the run ends", async () => {
-  const path = directory("background", {
-    date: "echo 2027-02-02\n",
+  const path = cronDirectory("background", {
     report: "(sleep 2; echo compressed > backup) > /dev/null 2>&1 &\n",
   });
 

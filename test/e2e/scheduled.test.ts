@@ -40,7 +40,7 @@ describe("--schedule", () => {
       const lock = name();
       const args = [lock, ...daily, ...more, "-c", "echo $HOLDFAST_SCHEDULED_AT"];
 
-      const hosts = await Promise.all([1, 2, 3].map(() => run(args).ended));
+      const hosts = await Promise.all([1, 2, 3].map(() => holdfast(["run", ...args], cluster.urls)));
       const rerun = await run([...args, "--rerun"]).ended;
 
       expect(hosts.map(({ code, stdout, stderr }) => `${code}${stdout}${stderr}`).sort()).toEqual([
@@ -114,13 +114,13 @@ describe("--schedule", () => {
   it("gives up on an unreachable cluster when the job is due, and not before", async () => {
     const [node] = cluster.nodes;
     await node?.stop();
-    const patient = run([name(), ...daily, "--", "echo", "ran"]);
+    const patient = holdfast(["run", name(), ...daily, "--", "echo", "ran"], cluster.urls);
 
     const hurried = await run([name(), ...daily, "--due-within", "1s", "--", "true"]).ended;
     node?.start();
 
     expect(hurried.code).toBe(69);
-    expect(await patient.ended).toMatchObject({ code: 0, stdout: "ran\n", stderr: "" });
+    expect(await patient).toMatchObject({ code: 0, stdout: "ran\n", stderr: "" });
   });
 });
 

@@ -120,3 +120,50 @@ tests:
               summary: "prod: 7 requests per second are rejected with quota."
               runbook: docs/reference/limits.md#signals-and-remedies
       - { alertname: HoldfastRefusesForLimits, eval_time: 25m, exp_alerts: [] }
+  - name: a quick retry fires no job alert, and an outage resolves none
+    interval: 1m
+    input_series:
+      # The node is down from minute 18 to 27. The job succeeds at minute 38.
+      - series: up{job="prod", instance="n1"}
+        values: 1x17 0x9 1x20
+      - series: holdfast_raft_has_leader{job="prod", instance="n1"}
+        values: 1x17 stale _x9 1x20
+      - series: holdfast_job_failures{job="prod", instance="n1", lock="backup"}
+        values: 1x17 stale _x9 1x9 0x10
+      - series: holdfast_job_overdue{job="prod", instance="n1", lock="backup"}
+        values: 1x17 stale _x9 1x9 0x10
+      - series: holdfast_job_failures{job="prod", instance="n1", lock="retried"}
+        values: 1x7 0x9 stale
+    alert_rule_test:
+      - { alertname: HoldfastJobFailing, eval_time: 5m, exp_alerts: [] }
+      - alertname: HoldfastJobFailing
+        eval_time: 10m
+        exp_alerts: &failing
+          - exp_labels: { job: prod, lock: backup, severity: warning }
+            exp_annotations:
+              summary: "prod: backup did not succeed in its last run."
+              runbook: docs/guides/scheduled-jobs.md#when-an-alert-fires
+      - { alertname: HoldfastJobFailing, eval_time: 25m, exp_alerts: *failing }
+      - { alertname: HoldfastJobFailing, eval_time: 30m, exp_alerts: *failing }
+      - { alertname: HoldfastJobFailing, eval_time: 40m, exp_alerts: [] }
+      - alertname: HoldfastJobOverdue
+        eval_time: 25m
+        exp_alerts: &late
+          - exp_labels: { job: prod, lock: backup, severity: warning }
+            exp_annotations:
+              summary: "prod: backup is overdue: it has had no success for too long."
+              runbook: docs/guides/scheduled-jobs.md#when-an-alert-fires
+      - { alertname: HoldfastJobOverdue, eval_time: 30m, exp_alerts: *late }
+      - { alertname: HoldfastJobOverdue, eval_time: 40m, exp_alerts: [] }
+  - name: one wrong clock neither silences nor fires the overdue alert
+    interval: 5m
+    input_series:
+      - series: holdfast_job_overdue{job="prod", instance="n1", lock="backup"}
+        values: 0 0 1 1
+      - series: holdfast_job_overdue{job="prod", instance="n2", lock="backup"}
+        values: 0 0 1 1
+      - series: holdfast_job_overdue{job="prod", instance="n3", lock="backup"}
+        values: 1 1 0 0
+    alert_rule_test:
+      - { alertname: HoldfastJobOverdue, eval_time: 5m, exp_alerts: [] }
+      - { alertname: HoldfastJobOverdue, eval_time: 15m, exp_alerts: *late }

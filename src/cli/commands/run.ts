@@ -106,7 +106,7 @@ async function runUnder(
       // A cluster that the user has named may be restarting. At the default endpoints, there probably is none.
       ...((options.endpoint ?? scheduled) && { usesFullTimeout: true }),
       // Cron would mail the notice from every host.
-      isQuiet: (plan.once ?? scheduled) !== undefined && !process.stderr.isTTY && options.verbose !== true,
+      isQuiet: (plan.once ?? scheduled) !== undefined && !process.stderr.isTTY && !report.isVerbose,
     });
     const cleanup = new Cleanup({ name: plan.name, client, signals, report });
     const parts = { plan, options, client, signals, report, cleanup };

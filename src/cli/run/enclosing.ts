@@ -80,7 +80,7 @@ export function commandEnvironment(
     HOLDFAST_RUN_SESSION: isOfRun ? sessionId : undefined,
     HOLDFAST_ENDPOINTS: endpoints.join(","),
     HOLDFAST_OWNER: owner,
-    ...(scheduledAt !== undefined && { HOLDFAST_SCHEDULED_AT: scheduledAt }),
+    HOLDFAST_SCHEDULED_AT: scheduledAt ?? inherited["HOLDFAST_SCHEDULED_AT"],
     // Keeps a nested run under the same hold from ending this run's attempt.
     ...(isMonitored && {
       HOLDFAST_MONITORED: [...monitoredClaimIds, hold.claimId].join(" "),

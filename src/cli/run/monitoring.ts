@@ -64,7 +64,11 @@ export class Monitoring {
     const timeoutMs = schedule === undefined ? startJobTimeoutMs() : client.timeoutMs;
     const attemptPlan = { lock: this.#hold.names[0], jobKey: plan.once?.note, overdueAfterMs, schedule };
     try {
-      const start = await this.attempt.start(client.request, attemptPlan, { timeoutMs, signal });
+      const start = await this.attempt.start(
+        (request) => client.request({ ...request, timeoutMs, signal }),
+        attemptPlan,
+        signal,
+      );
       if (start.kind !== "started") throw failureOf(start, schedule !== undefined);
       const { due, jobKey, note, warnings } = start;
       for (const { code, message } of warnings) report.warn(code, `warning: ${message}`, { lock: name });

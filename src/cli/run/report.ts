@@ -18,12 +18,13 @@ export function createRunReport(
   options: { readonly verbose?: boolean | undefined; readonly json?: boolean | undefined },
 ) {
   const isJson = options.json === true || output.format !== "text";
+  const isVerbose = isJson || options.verbose === true;
   const events = createOutput(isJson ? "ndjson" : "text");
   /** Always printed. */
   const warn: Log = (event, text, fields) => events.note(event, isJson ? text : `holdfast: ${text}`, fields);
   /** Printed only with -v or JSON output. */
   const info: Log = (event, text, fields) => {
-    if (isJson || options.verbose === true) warn(event, text, fields);
+    if (isVerbose) warn(event, text, fields);
   };
   /**
    * Like `info`, but also printed if stderr is a terminal. Not printed under cron, which would email the
@@ -36,7 +37,7 @@ export function createRunReport(
     const { reason, blockedBy } = parseProblem(failed.body);
     events.note("failed", detail, { code, exitCode, detail, reason, blockedBy, ...fields });
   };
-  return { warn, info, hint, failure };
+  return { warn, info, hint, failure, isVerbose };
 }
 
 /** Delay before the first reminder, long enough that a typical wait prints nothing. */

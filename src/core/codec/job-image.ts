@@ -1,11 +1,11 @@
 /** The layouts of jobs and attempts in a state image. */
+import type { Occurrence } from "../locks/commands.ts";
 import type {
   Attempt,
   AttemptEnd,
   InferredAttempt,
   JobRun,
   JobSchedule,
-  Occurrence,
   RunDetails,
 } from "../locks/job-records.ts";
 import { count, id, longText, name, note, outcomeFields, realm } from "./common.ts";

@@ -4,7 +4,6 @@
  */
 
 import type { JobOutcome, TerminationCause } from "../../base/job-outcomes.ts";
-import type { Occurrence } from "./job-records.ts";
 import type { SettingName, Settings } from "./settings.ts";
 
 /**
@@ -300,6 +299,12 @@ export interface StartAttemptCommand {
   readonly jobsMax: number;
   /** Requires `key` and `overdueAfterMs`. */
   readonly schedule: ScheduledStart | undefined;
+}
+
+/** One scheduled time, and the one after it. */
+export interface Occurrence {
+  readonly wallMs: number;
+  readonly nextWallMs: number;
 }
 
 export interface ScheduledStart extends Occurrence {

@@ -1,6 +1,6 @@
 /** The records of monitored jobs and of attempts. They are immutable: a change replaces the record. */
 import type { JobOutcome } from "../../base/job-outcomes.ts";
-import type { JobReport } from "./commands.ts";
+import type { JobReport, Occurrence } from "./commands.ts";
 
 /** A monitored job. It outlives its lock's record, until an operator removes it. */
 export interface Job {
@@ -84,12 +84,6 @@ export interface Attempt {
   /** True once the attempt has recorded its key as done. It has then succeeded, however it ends. */
   readonly isRecorded: boolean;
   readonly end: AttemptEnd | undefined;
-}
-
-/** One scheduled time, and the one after it. */
-export interface Occurrence {
-  readonly wallMs: number;
-  readonly nextWallMs: number;
 }
 
 export interface AttemptEnd {

@@ -1,6 +1,6 @@
 /** Tracks the scheduled times for which a job has succeeded and is due. The leader computes the times themselves. */
-import type { ScheduledStart } from "./commands.ts";
-import type { Job, JobSchedule, Occurrence } from "./job-records.ts";
+import type { Occurrence, ScheduledStart } from "./commands.ts";
+import type { Job, JobSchedule } from "./job-records.ts";
 
 /** A recorded time that is further ahead than this came from a wrong clock. */
 export const futureMsMax = 600_000;

@@ -5,7 +5,7 @@
 import { Cron, CronPattern } from "croner";
 import { scheduleLengthMax } from "../../api/names.ts";
 import { present } from "../../base/assert.ts";
-import type { Occurrence } from "../../core/locks/job-records.ts";
+import type { Occurrence } from "../../core/locks/commands.ts";
 
 export interface Schedule {
   /** Five fields, in lower case. */

@@ -192,7 +192,7 @@ const rules: Readonly<Record<string, (given: never) => object>> = {
       return { status: 200, body: {}, text: "{}" };
     };
     const claims = createClaims({ requests: { request, clusterId: "ours" }, host: machineHost, timeoutMs });
-    await claims.startJob({ sessionId: "s", claimId }, 1_000);
+    await claims.sendStart({ method: "POST", path: `/v1/claims/${claimId}:start-attempt` });
     await claims.report({ sessionId: "s", claimId }, { outcome: "failed" });
     return { startJobMs: sent[0]?.timeoutMs, reportMs: sent[1]?.timeoutMs };
   },

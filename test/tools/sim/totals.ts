@@ -154,6 +154,8 @@ export const commonEvents: readonly string[] = [
   "evicted entries read",
   "fetch done",
   "install over entries",
+  "attempt failed",
+  "attempt succeeded",
   "job-newer recorded",
   "job-newer skipped as earlier",
   "job-once recorded",

@@ -3,6 +3,7 @@
  * phase, faults are injected and no invariant may be violated (safety). Then a quorum is healed and must
  * converge (liveness). The same seed produces a byte-identical run.
  */
+
 import { type Identity, memberId, memberName } from "../../../src/base/identity.ts";
 import { createPrng } from "../../../src/base/prng.ts";
 import { newestVersion } from "../../../src/core/locks/machine.ts";
@@ -17,6 +18,7 @@ import { Resource } from "../check/resource.ts";
 import { latestCancelMs } from "../check/unattended.ts";
 import { HistoryWriter } from "../check/writer.ts";
 import { SimApplication } from "./application.ts";
+import { AttemptLedger } from "./attempt-ledger.ts";
 import { catchUpMsMax, progressOf, QuorumCatchUp } from "./catch-up.ts";
 import { ChangeWatcher } from "./change-watcher.ts";
 import { SimClient } from "./client.ts";
@@ -429,13 +431,13 @@ export class World implements FaultWorld {
   #createJobRunners(): void {
     const { scheduler, network, recorder, history, members } = this;
     const { jobRunners, ttlMs, lockDelayMs, strays } = this.plan;
-    const holder = new SharedHolder();
+    const [holder, ledger] = [new SharedHolder(), new AttemptLedger()];
     const shared = { scheduler, network, recorder, history, members, ttlMs, lockDelayMs, strays, holder };
     for (let i = 1; i <= jobRunners; i++) {
       const random = createPrng(this.seed, `job runner ${i}`);
       const rate = (): number => 1 + (random.next() * 2 - 1) * this.#drift;
       const rates = { clock: rate(), wall: rate() };
-      this.jobRunners.push(new JobRunner({ ...shared, name: `j${i}`, random, rates }));
+      this.jobRunners.push(new JobRunner({ ...shared, ledger, name: `j${i}`, random, rates }));
     }
   }
 

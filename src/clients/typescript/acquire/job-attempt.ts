@@ -6,7 +6,7 @@ import { jobErrorBytesMax } from "../../../api/names.ts";
 import type { StartAttemptBody } from "../../../api/schemas.ts";
 import type { AttemptStartView } from "../../../api/types.ts";
 import { isUnsuccessful } from "../../../base/job-outcomes.ts";
-import { type JobReport, type RequestLimits, startJob } from "../protocol/job-reports.ts";
+import { type JobReport, startJob } from "../protocol/job-reports.ts";
 import { isUnsupported } from "../protocol/notes.ts";
 import type { OnceMarker } from "../protocol/once-keys.ts";
 import type { SendRequest } from "../routing/try.ts";
@@ -16,9 +16,9 @@ import { type ApiResponse, viewOf } from "../values/responses.ts";
 
 export interface AttemptPlan {
   readonly lock: string | undefined;
-  readonly jobKey: string | undefined;
-  readonly overdueAfterMs: number | undefined;
-  readonly schedule: StartAttemptBody["schedule"];
+  readonly jobKey?: string | undefined;
+  readonly overdueAfterMs?: number | undefined;
+  readonly schedule?: StartAttemptBody["schedule"];
 }
 
 export type AttemptStart =
@@ -48,20 +48,19 @@ export class JobAttempt {
   }
 
   /** Rejects if `send` does. The caller must call `close` in any case. */
-  async start(send: SendRequest, plan: AttemptPlan, limits: RequestLimits): Promise<AttemptStart> {
+  async start(send: SendRequest, plan: AttemptPlan, signal?: AbortSignal): Promise<AttemptStart> {
     const { overdueAfterMs, schedule } = plan;
     const [sessionId, claimId, step] = [this.#session.id, this.#claimId, this.#isStep];
     this.#id = randomHex(this.#session.clock.host, 8);
     // Without a lease, a killed step is noticed only when the hold ends.
     if (step && (overdueAfterMs ?? schedule) !== undefined)
-      this.#lease = await this.#session.openSibling(limits).catch(() => undefined);
+      this.#lease = await this.#session.openSibling(signal).catch(() => undefined);
     const body = { ...plan, attemptId: this.#id, step, leaseRef: this.#lease?.ref };
     const response = await send({
       method: "POST",
       path: `/v1/claims/${claimId}:start-attempt`,
       sessionId,
       body,
-      ...limits,
     });
     const view = viewOf<AttemptStartView>(response);
     this.#isConfirmed = view !== undefined;
@@ -70,7 +69,7 @@ export class JobAttempt {
     this.#id = undefined;
     await this.close();
     if (overdueAfterMs === undefined) return { kind: "unsupported", release: "0.6.0" };
-    const older = await startJob(send, { sessionId, claimId }, { overdueAfterMs, step }, limits);
+    const older = await startJob(send, { sessionId, claimId }, { overdueAfterMs, step });
     if (older.status === 200) return { kind: "started", due: true, warnings: [] };
     return older.status === 404
       ? { kind: "unsupported", release: "0.5.0" }

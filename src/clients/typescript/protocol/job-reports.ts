@@ -35,10 +35,9 @@ export function startJob(
   send: SendRequest,
   { sessionId, claimId }: ReportedHold,
   attempt: { readonly overdueAfterMs: number; readonly step?: boolean },
-  limits: RequestLimits,
 ): Promise<ApiResponse> {
   const path = `/v1/claims/${claimId}:start-job`;
-  return send({ method: "POST", path, sessionId, body: attempt, ...limits });
+  return send({ method: "POST", path, sessionId, body: attempt });
 }
 
 /** Reports on a hold that continues. */

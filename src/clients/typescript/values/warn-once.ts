@@ -4,8 +4,9 @@
 const warned = new Set<string>();
 const warnedMax = 100;
 
-export function warnOnce(message: string): void {
-  if (warned.has(message) || warned.size === warnedMax) return;
-  warned.add(message);
+/** Messages with the same `key` count as one. */
+export function warnOnce(message: string, key = message): void {
+  if (warned.has(key) || warned.size === warnedMax) return;
+  warned.add(key);
   process.emitWarning(message, "HoldfastWarning");
 }
