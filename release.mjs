@@ -41,6 +41,7 @@ const { values: options } = parseArgs({
 const root = fileURLToPath(new URL(".", import.meta.url));
 const release = join(root, "release");
 const { version } = JSON.parse(readFileSync(join(root, "package.json"), "utf8"));
+const sbomPath = join(release, `holdfast-${version}.cdx.json`);
 
 function run(program, ...words) {
   return execFileSync(program, words, { cwd: root, encoding: "utf8", stdio: ["ignore", "pipe", "inherit"] });
@@ -79,7 +80,7 @@ function makePackage() {
   // `pack` needs GNU tar.
   if (process.platform === "linux") pack("package", file);
   else run("npm", "pack", folder, "--silent", "--pack-destination", release);
-  copyFileSync(join(folder, "lib/sbom.cdx.json"), join(release, `holdfast-${version}.cdx.json`));
+  copyFileSync(join(folder, "lib/sbom.cdx.json"), sbomPath);
 }
 
 /** Of the unpacked package in `place/package`. */
@@ -105,7 +106,24 @@ function maybeMakeArchive() {
   mkdirSync(join(folder, "runtime"));
   copyFileSync(process.execPath, join(folder, "runtime/node"));
   copyFileSync(licence, join(folder, "runtime/LICENSE"));
+  for (const path of [sbomPath, join(folder, "lib/sbom.cdx.json")]) addNodeToSbom(path);
   pack(name, `${name}.tar.gz`);
+}
+
+/** Vulnerability scanners identify Node.js by its CPE. */
+function addNodeToSbom(path) {
+  const sbom = JSON.parse(readFileSync(path, "utf8"));
+  const { node } = process.versions;
+  sbom.components.push({
+    type: "application",
+    name: "node",
+    version: node,
+    description: "The runtime of the Linux archives and the image. The npm package does not include it.",
+    purl: `pkg:generic/node@${node}`,
+    cpe: `cpe:2.3:a:nodejs:node.js:${node}:*:*:*:*:*:*:*`,
+    licenses: [{ expression: "MIT" }],
+  });
+  writeFileSync(path, `${JSON.stringify(sbom, null, 2)}\n`);
 }
 
 function makeChart() {
@@ -114,6 +132,8 @@ function makeChart() {
   cpSync(join(root, "docs/deploy/helm"), join(place, "holdfast"), { recursive: true });
   if (process.platform === "linux") pack("holdfast", file);
   else run("tar", "-C", place, "-czf", join(release, file), "holdfast");
+  // `helm repo index` and parent charts ignore any other extension.
+  cpSync(join(release, file), join(release, "charts", `chart-holdfast-${version}.tgz`));
 }
 
 function maybeMakePythonPackages() {
@@ -145,7 +165,8 @@ try {
   maybeMakePythonPackages();
   if (!options["no-java"]) maybeMakeJavaPackages();
 
-  const sums = readdirSync(release).map((file) => {
+  const files = readdirSync(release, { recursive: true }).filter((file) => file !== "charts");
+  const sums = files.sort().map((file) => {
     const hash = createHash("sha256").update(readFileSync(join(release, file)));
     return `${hash.digest("hex")}  ${file}\n`;
   });

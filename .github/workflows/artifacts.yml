@@ -29,12 +29,12 @@ jobs:
       - uses: actions/setup-node@v6
         with:
           node-version: 24
-      - run: npm ci && npm run release
-      # A user's `npm audit` cannot see the bundled packages.
+      - run: npm ci && npm run release && cp release/*.cdx.json sbom.cdx.json
+      # A user's `npm audit` cannot see the bundled packages, or the Node.js of the archive.
       - if: matrix.check == 'vulnerabilities'
         uses: anchore/scan-action@v7
         with:
-          sbom: lib/sbom.cdx.json
+          sbom: sbom.cdx.json
           severity-cutoff: low
           output-format: table
       - if: matrix.check == 'compose'

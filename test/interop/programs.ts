@@ -4,7 +4,11 @@ import { existsSync } from "node:fs";
 import { delimiter, join } from "node:path";
 
 type ExternalProgram =
+  | "actionlint"
+  | "buildah"
+  | "containerd"
   | "curator-recipes.jar"
+  | "docker-registry"
   | "etcd"
   | "gunicorn"
   | "haproxy"
@@ -12,8 +16,8 @@ type ExternalProgram =
   | "ip"
   | "javac"
   | "kube-apiserver"
-  | "kube-controller-manager"
   | "kubectl"
+  | "kubelet"
   | "logrotate"
   | "nginx"
   | "node.exe"

@@ -6,7 +6,15 @@
  */
 import { execFileSync, spawnSync } from "node:child_process";
 import { createHash } from "node:crypto";
-import { copyFileSync, mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
+import {
+  copyFileSync,
+  cpSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
@@ -60,7 +68,9 @@ describe.skipIf(!canRelease)("a release", () => {
     });
     expect(status, stderr).toBe(0);
     warnings = stderr.match(/^warning: .*/gm) ?? [];
-    files = readdirSync(release);
+    files = readdirSync(release, { recursive: true, encoding: "utf8" })
+      .filter((name) => name !== "charts")
+      .sort();
   });
 
   afterAll(async () => {
@@ -107,11 +117,28 @@ describe.skipIf(!canRelease)("a release", () => {
     expect(render(packed)).toBe(render(join(root, "docs/deploy/helm")));
   });
 
+  it.skipIf(find("helm") === undefined)("includes the chart in a form that a repository can index", () => {
+    const copy = join(temporary.path, "charts");
+    cpSync(join(release, "charts"), copy, { recursive: true });
+
+    execFileSync("helm", ["repo", "index", copy]);
+
+    expect(readFileSync(join(copy, "index.yaml"), "utf8")).toContain("name: holdfast");
+  });
+
+  it("lists the archive's Node.js in the SBOM", () => {
+    const path = join(release, files.find((name) => name.endsWith(".cdx.json")) ?? "");
+
+    expect(JSON.parse(readFileSync(path, "utf8")).components).toContainEqual(
+      expect.objectContaining({ name: "node", version: process.versions.node }),
+    );
+  });
+
   it("lists the checksum of every file in SHA256SUMS", () => {
     const sums = readFileSync(join(release, "SHA256SUMS"), "utf8").trim().split("\n");
     const others = files.filter((name) => name !== "SHA256SUMS");
 
-    expect(others).toHaveLength(4 + (hasPython ? 2 : 0) + (javaSkipReason() === undefined ? 3 : 0));
+    expect(others).toHaveLength(5 + (hasPython ? 2 : 0) + (javaSkipReason() === undefined ? 3 : 0));
     expect(sums).toEqual(
       others.map((name) => {
         const hash = createHash("sha256").update(readFileSync(join(release, name)));
@@ -220,7 +247,11 @@ describe.skipIf(!canRelease)("a release", () => {
     writeFileSync(join(tools, "package.json"), "{}");
     writeFileSync(join(folder, "package.json"), '{"name":"user","version":"1.0.0","license":"MIT"}\n');
     execFileSync("npm", ["install", "--silent", program], { cwd: tools });
-    return { tools, folder, file: join(release, files.find((name) => name.endsWith(".tgz")) ?? "") };
+    return {
+      tools,
+      folder,
+      file: join(release, files.find((name) => /^holdfast-.*\.tgz$/.test(name)) ?? ""),
+    };
   }
 
   const environments = new Map<string, string>();
