@@ -7,8 +7,8 @@ import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { parse, parseAllDocuments } from "yaml";
 import { parseClusterFile } from "../../src/server/config/cluster-file.ts";
-import { lateFileName } from "../../src/server/storage/rejoin.ts";
 import { freeBase } from "../support/ports.ts";
+import { root } from "../support/root.ts";
 import { temporaryDirectory } from "../support/temporary-directory.ts";
 import { endAll, type RunningProcess, run, startFile, writeClusterFile } from "./process.ts";
 
@@ -87,7 +87,7 @@ test("the example clusters are reachable only from localhost, members and labele
 
 describe("the container image", () => {
   const [, command = "[]"] = /^CMD (\[.*\])$/m.exec(readExample("Dockerfile")) ?? [];
-  const [file = "", ...args] = JSON.parse(command) as readonly string[];
+  const [file = "", ...args] = JSON.parse(command.replace("/opt/holdfast", root)) as readonly string[];
 
   /** A new cluster waits one TTL before it bootstraps. The TTL is raised to eight election timeouts. */
   const shortTtl = "timing: { electionTimeoutMs: 400 }\nsettings: { defaultTtlMs: 1 }\n";
@@ -137,23 +137,15 @@ describe("the container image", () => {
     const config = configOf(3);
     const initialMembers = ids.slice(0, 3).map((id) => startContainer(id, config, volumeOf(id)));
     await Promise.all(initialMembers.map((node) => node.waitForOutput("stderr", /role=/)));
-    initialMembers[2]?.child.kill("SIGKILL");
+    initialMembers[2]?.child.kill("SIGTERM");
     await initialMembers[2]?.ended;
     rmSync(volumeOf("n3"), { recursive: true });
 
-    for (const [id, verb, known] of [
-      ["n3", "replace", config],
-      ["n4", "add", configOf(4)],
+    // The containers pause before they join, so they start together.
+    for (const [id, verb, node] of [
+      ["n3", "replace", startContainer("n3", config, volumeOf("n3"))],
+      ["n4", "add", startContainer("n4", configOf(4), volumeOf("n4"))],
     ] as const) {
-      const late = join(volumeOf(id), lateFileName);
-      expect(await startContainer(id, known, volumeOf(id)).ended).toMatchObject({ code: 78 });
-      // The rejection may have come from a node of a previous cluster, so the container keeps retrying for a
-      // while.
-      expect(await startContainer(id, known, volumeOf(id)).ended).toMatchObject({ code: 78 });
-      const [first, last] = readFileSync(late, "utf8").split(" ").map(Number);
-      writeFileSync(late, `${(first ?? 0) - 20_000} ${last}\n`);
-
-      const node = startContainer(id, known, volumeOf(id));
       await node.waitForOutput("stdout", new RegExp(`holdfast cluster ${verb} ${id} `));
       await node.waitForOutput("stderr", /waiting to be added/);
       expect(await run(["cluster", verb, id], { environment })).toMatchObject({ code: 0 });

@@ -16,4 +16,4 @@ VOLUME /var/lib/holdfast
 ENV HOLDFAST_CONFIG=/etc/holdfast/cluster.yaml HOLDFAST_DATA=/var/lib/holdfast/node
 # The client port and the peer port.
 EXPOSE 7400 7410
-CMD ["sh", "-c", "holdfast init --if-needed && exec holdfast server"]
+CMD ["sh", "-c", ". /opt/holdfast/docs/deploy/helm/files/supervise.sh && run_node"]

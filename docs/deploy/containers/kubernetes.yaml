@@ -49,15 +49,15 @@ data:
     security:
       hosts: holdfast
       tls: /etc/holdfast-tls
-  # For the preStop hook.
+  # For the preStop hook, if the image is too old to have /stopz.
   members: |
     holdfast-0.holdfast
     holdfast-1.holdfast
     holdfast-2.holdfast
   pre-stop.mjs: |
     /**
-     * The members' preStop hook: `node pre-stop.mjs HOST`, where HOST is this pod's name in the Service. It exits
-     * when the node can stop without taking the quorum with it. Until then the node keeps serving.
+     * The members' preStop hook: `node pre-stop.mjs HOST [PORT]`, where HOST is this pod's name in the Service. It
+     * exits when the node can stop without taking the quorum with it. Until then the node keeps serving.
      *
      * A rollout needs this hook, because the StatefulSet controller deletes the highest pod even if a lower one
      * is down, and ignores the disruption budget.
@@ -70,42 +70,56 @@ data:
     /** Far longer than an election, during which no node is ready. */
     const unreadyMsMax = 20_000;
 
-    const self = process.argv[2];
+    const [self, port = 7400] = process.argv.slice(2);
     let lastNeededAt = performance.now();
 
-    // A node that stays unready is part of no working quorum. That includes a node whose Service was deleted.
-    while (performance.now() - lastNeededAt < unreadyMsMax) {
-      // The kubelet updates this file when the release is scaled.
+    // A node that stays unready is part of no working quorum. That includes a node whose Service was deleted,
+    // but not one in a DNS outage.
+    while (performance.now() - lastNeededAt < unreadyMsMax && !(await canStop())) {
+      if ([200, "EAI_AGAIN"].includes(await statusOf(self, "/readyz"))) lastNeededAt = performance.now();
+      await sleep(1_000);
+    }
+
+    async function canStop() {
+      // Loopback comes first, because the name may still resolve to an earlier pod's address.
+      let status = await statusOf("127.0.0.1", "/stopz");
+      if (status === "ECONNREFUSED") {
+        status = await statusOf(self, "/stopz");
+        // The node has not started, or has exited.
+        if (typeof status !== "number") return true;
+      }
+      return status === 401 || status === 404 ? areOthersReady() : status === 200;
+    }
+
+    /** For images up to release 0.5.0, which have no `/stopz`. The file keeps the members from before a scale-down. */
+    async function areOthersReady() {
       const members = readFileSync(new URL("members", import.meta.url), "utf8")
         .trim()
         .split("\n");
       // With fewer than three members, every restart interrupts the quorum.
-      if (members.length < 3) break;
-      const [own, ...others] = await Promise.all([self, ...members.filter((host) => host !== self)].map(stateOf));
-      if (others.filter((state) => state === "ready").length > members.length / 2) break;
-      if (own !== "unready") lastNeededAt = performance.now();
-      await sleep(1_000);
+      if (members.length < 3) return true;
+      const others = members.filter((host) => host !== self);
+      const statuses = await Promise.all(others.map((host) => statusOf(host, "/readyz")));
+      return statuses.filter((status) => status === 200).length > members.length / 2;
     }
 
-    /** Returns "ready", "unready", or "unknown" during a DNS outage. A rollout may be turning TLS on or off. */
-    async function stateOf(host) {
-      try {
-        const status = await probe(https, host).catch(() => probe(http, host));
-        return status === 200 ? "ready" : "unready";
-      } catch (error) {
-        return error.code === "EAI_AGAIN" ? "unknown" : "unready";
-      }
+    /** Returns the HTTP status, or else the error's code. A rollout may be turning TLS on or off. */
+    function statusOf(host, path) {
+      return probe(https, host, path)
+        .catch(() => probe(http, host, path))
+        .catch((error) => error.code);
     }
 
-    /** Returns the status of `/readyz`. Like the kubelet's probe, it sends no secret and verifies no certificate. */
-    function probe(protocol, host) {
+    /** Like the kubelet's probe, this sends no secret and verifies no certificate. */
+    function probe(protocol, host, path) {
       return new Promise((resolve, reject) => {
-        const options = { host, port: 7400, path: "/readyz", agent: false, rejectUnauthorized: false };
+        const options = { host, port, path, agent: false, rejectUnauthorized: false };
         const request = protocol.get(options, (response) => resolve(response.resume().statusCode));
-        // The timer starts after the lookup, so that a slow DNS server is not mistaken for a hung node.
-        request.on("socket", (socket) =>
-          socket.once("lookup", () => socket.setTimeout(3_000, () => request.destroy(new Error("timed out")))),
-        );
+        // The timer starts after any lookup, so that a slow DNS server is not mistaken for a hung node.
+        request.on("socket", (socket) => {
+          const startTimer = () => socket.setTimeout(5_000, () => request.destroy(new Error("timed out")));
+          socket.once("lookup", startTimer).once("connect", startTimer);
+        });
         request.on("error", reject);
       });
     }
@@ -150,7 +164,7 @@ spec:
         app.kubernetes.io/name: holdfast
       annotations:
         # Restarts the pods when the cluster file changes.
-        checksum/config: "cd7e721114460df001e0d1d23d64de8e76630c57ed66fb8b5e5e3588bbb17432"
+        checksum/config: "8433754947057f5e2cd5140a76389fa184fdb7cb333fd70ba0322529ad2d97aa"
     spec:
       automountServiceAccountToken: false
       # Service links would define HOLDFAST_* variables.
@@ -177,26 +191,72 @@ spec:
             - sh
             - -c
             - |
+              # Defines run_node for the shell that is a container's PID 1. Linux drops a signal to PID 1 unless it has a handler, and
+              # Node.js takes a while to install one. So the shell stays, and forwards signals. `$!` is its current child.
+              stop() {
+                trap '' TERM INT HUP
+                child=$!
+                kill -0 "$child" 2> /dev/null || exit 0
+                # A child can miss a signal right after the fork.
+                while kill "$child"; do sleep 5; done > /dev/null 2>&1 &
+                wait "$child"
+                exit $?
+              }
+              trap stop TERM INT
+              trap 'interrupted=yes; kill -HUP $! 2> /dev/null' HUP
+
+              # A shell runs no trap during a foreground command.
+              supervise() {
+                "$@" &
+                while interrupted=; wait $!; status=$?; [ "$interrupted" ]; do :; done
+                return $status
+              }
+
+              # Passes its arguments to `holdfast server`. A new node switches from bootstrapping to joining after an existing cluster
+              # has rejected it twice, 20 seconds apart.
+              run_node() {
+                for pause in 20 0 none; do
+                  # In the foreground, so that a stop leaves no incomplete data directory.
+                  holdfast init --if-needed || return
+                  supervise holdfast server "$@"
+                  [ $status = 78 ] && [ -e "$HOLDFAST_DATA/CLUSTER-EXISTS" ] && [ $pause != none ] || return $status
+                  echo "The cluster seems to exist already. Retrying in $pause s; no action is needed yet." >&2
+                  supervise sleep $pause
+                done
+              }
+
               # A kernel without IPv6 cannot bind [::].
               [ -e /proc/net/if_inet6 ] || export HOLDFAST_LISTEN_HTTP=0.0.0.0:7400 HOLDFAST_LISTEN_PEER=0.0.0.0:7410
-              holdfast init --if-needed && exec holdfast server -o json
+              run_node -o json
+              status=$?
+              [ $status = 72 ] || exit $status
+              echo "This member was removed. Lower replicas, or to rejoin, delete the PVC data-$HOLDFAST_ID and this pod." >&2
+              supervise sleep infinity
           lifecycle:
             # Keeps the node running while the quorum needs it.
             preStop:
               exec:
                 command: [sh, -c, 'PATH=/opt/holdfast/runtime:$PATH exec node /etc/holdfast/pre-stop.mjs "$HOLDFAST_ID.holdfast"']
           readinessProbe: { httpGet: { path: /readyz, port: http, scheme: HTTPS }, periodSeconds: 2 }
+          startupProbe:
+            httpGet: { path: /livez, port: http, scheme: HTTPS }
+            periodSeconds: 2
+            timeoutSeconds: 2
+            failureThreshold: 300
+            terminationGracePeriodSeconds: 30
           livenessProbe:
             httpGet: { path: /livez, port: http, scheme: HTTPS }
-            initialDelaySeconds: 30
+            # A new node may pass the startup probe, and then pause before it joins.
+            initialDelaySeconds: 60
+            timeoutSeconds: 5
             # A hung node must not get the pod's long grace period.
             terminationGracePeriodSeconds: 30
           resources: {"requests":{"cpu":"1","memory":"1Gi"}}
           env:
             - { name: HOLDFAST_ID, valueFrom: { fieldRef: { fieldPath: metadata.name } } }
             - { name: HOLDFAST_NODE_MEMORY_BYTES, valueFrom: { resourceFieldRef: { resource: limits.memory, divisor: "1" } } }
-            # For commands run with kubectl exec.
-            - { name: HOLDFAST_ENDPOINTS, value: "https://$(HOLDFAST_ID).holdfast:7400" }
+            # For commands run with kubectl exec. The pod's own node comes first.
+            - { name: HOLDFAST_ENDPOINTS, value: "https://$(HOLDFAST_ID).holdfast:7400,https://holdfast-0.holdfast:7400,https://holdfast-1.holdfast:7400,https://holdfast-2.holdfast:7400" }
             - { name: HOLDFAST_CA, value: "/etc/holdfast-tls/$(HOLDFAST_ID)/ca.crt" }
           ports:
             - { name: http, containerPort: 7400 }

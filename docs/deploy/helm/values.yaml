@@ -1,6 +1,6 @@
 # See docs/operations/containers.md. Unknown keys are rejected.
 
-# Build it with ../containers/Dockerfile, and push it to your registry or load it into the machines.
+# A published chart names its release's image. Otherwise build one with ../containers/Dockerfile, and push it to your registry.
 image: holdfast
 imagePullPolicy: IfNotPresent
 imagePullSecrets: []
@@ -12,8 +12,7 @@ fullnameOverride: ""
 # Stored in the data directories: do not change it after the first start.
 clusterName: kubernetes
 
-# Each member needs its own machine. Raising this starts nodes that wait for `holdfast cluster add`. Before you lower it, run
-# `holdfast cluster remove`.
+# Each member needs its own machine. Changing this does not change the voters: follow "Scale up" or "Scale down" in the manual.
 replicas: 3
 
 # required: TLS and tokens. Each pod needs a secret with its own name, unless certManager is set.
@@ -42,7 +41,7 @@ config: {}
 allowFrom:
   - podSelector: { matchLabels: { holdfast-client: "true" } }
 
-# See docs/operations/sizing.md. A CPU limit would throttle heartbeats and cause elections.
+# See docs/operations/sizing.md. Set a memory limit. A CPU limit would throttle heartbeats and cause elections.
 resources:
   requests: { cpu: "1", memory: 1Gi }
 # Which memory a member stays within: `requests`, or `limits`, which without a limit is all that the machine can allocate.

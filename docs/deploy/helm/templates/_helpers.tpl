@@ -40,6 +40,13 @@ dependency that release 0.3.0 installed under its parent's name keeps that name.
 {{- range until (int .Values.replicas) }}{{ if . }} {{ end }}{{ $name }}-{{ . }}{{ end }}
 {{- end }}
 
+{{- /* The members' client URLs, separated by commas. */}}
+{{- define "holdfast.endpoints" }}
+{{- range $index, $id := splitList " " (include "holdfast.ids" .) }}
+{{- if $index }},{{ end }}{{ eq $.Values.tls "disabled" | ternary "http" "https" }}://{{ $id }}.{{ include "holdfast.service" $ }}:7400
+{{- end }}
+{{- end }}
+
 {{- define "holdfast.labels" -}}
 app.kubernetes.io/name: holdfast
 app.kubernetes.io/instance: {{ quote .Release.Name }}

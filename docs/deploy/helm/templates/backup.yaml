@@ -1,11 +1,6 @@
 {{- if (.Values.backup).claimName }}
 {{- $name := include "holdfast.name" . }}
-{{- $service := include "holdfast.service" . }}
 {{- $hasTls := ne .Values.tls "disabled" }}
-{{- $endpoints := list }}
-{{- range splitList " " (include "holdfast.ids" .) }}
-{{- $endpoints = append $endpoints (printf "%s://%s.%s:7400" (ternary "https" "http" $hasTls) . $service) }}
-{{- end }}
 apiVersion: batch/v1
 kind: CronJob
 metadata:
@@ -33,7 +28,7 @@ spec:
               {{- include "holdfast.auxiliaryContainer" . | nindent 14 }}
               command: [holdfast, cluster, backup, /backups, --keep, "{{ .Values.backup.keep | default 14 }}", --timeout, 2m]
               env:
-                - { name: HOLDFAST_ENDPOINTS, value: {{ join "," $endpoints | quote }} }
+                - { name: HOLDFAST_ENDPOINTS, value: {{ include "holdfast.endpoints" . | quote }} }
                 {{- if $hasTls }}
                 - { name: HOLDFAST_CA, value: /etc/holdfast-client/ca.crt }
                 - { name: HOLDFAST_TOKEN_FILE, value: /etc/holdfast-client/token }

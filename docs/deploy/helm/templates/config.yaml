@@ -20,7 +20,7 @@ data:
     # All IPv4 and IPv6 addresses. A pod keeps its name across restarts, but not its address.
     listen: { http: "[::]:7400", peer: "[::]:7410" }
     {{- set (omit $config "security") "security" $security | toYaml | nindent 4 }}
-  # For the preStop hook.
+  # For the preStop hook, if the image is too old to have /stopz.
   members: |
     {{- range $ids }}
     {{ . }}.{{ $name }}

@@ -53,21 +53,36 @@ spec:
             - sh
             - -c
             - |
+              {{- range splitList "\n" (.Files.Get "files/supervise.sh") }}
+{{ if . }}              {{ . }}{{ end }}
+              {{- end }}
               # A kernel without IPv6 cannot bind [::].
               [ -e /proc/net/if_inet6 ] || export HOLDFAST_LISTEN_HTTP=0.0.0.0:7400 HOLDFAST_LISTEN_PEER=0.0.0.0:7410
               {{- if include "holdfast.mayBeRenamed" . }}
               [ -e "$HOLDFAST_DATA/identity.json" ] || PATH=/opt/holdfast/runtime:$PATH node /etc/holdfast/name-check.mjs {{ .Release.Name }} {{ $name }} || exit
               {{- end }}
-              holdfast init --if-needed && exec holdfast server -o json
+              run_node -o json
+              status=$?
+              [ $status = 72 ] || exit $status
+              echo "This member was removed. Lower replicas, or to rejoin, delete the PVC data-$HOLDFAST_ID and this pod." >&2
+              supervise sleep infinity
           lifecycle:
             # Keeps the node running while the quorum needs it.
             preStop:
               exec:
                 command: [sh, -c, 'PATH=/opt/holdfast/runtime:$PATH exec node /etc/holdfast/pre-stop.mjs "$HOLDFAST_ID.{{ $name }}"']
           readinessProbe: { httpGet: { path: /readyz, port: http, scheme: {{ $scheme }} }, periodSeconds: 2 }
+          startupProbe:
+            httpGet: { path: /livez, port: http, scheme: {{ $scheme }} }
+            periodSeconds: 2
+            timeoutSeconds: 2
+            failureThreshold: 300
+            terminationGracePeriodSeconds: 30
           livenessProbe:
             httpGet: { path: /livez, port: http, scheme: {{ $scheme }} }
-            initialDelaySeconds: 30
+            # A new node may pass the startup probe, and then pause before it joins.
+            initialDelaySeconds: 60
+            timeoutSeconds: 5
             # A hung node must not get the pod's long grace period.
             terminationGracePeriodSeconds: 30
           {{- end }}
@@ -77,8 +92,8 @@ spec:
             {{- if not ((.Values.config).node).memoryBytes }}
             - { name: HOLDFAST_NODE_MEMORY_BYTES, valueFrom: { resourceFieldRef: { resource: {{ .Values.memoryBudget | default "limits" }}.memory, divisor: "1" } } }
             {{- end }}
-            # For commands run with kubectl exec.
-            - { name: HOLDFAST_ENDPOINTS, value: "{{ lower $scheme }}://$(HOLDFAST_ID).{{ include "holdfast.service" . }}:7400" }
+            # For commands run with kubectl exec. The pod's own node comes first.
+            - { name: HOLDFAST_ENDPOINTS, value: "{{ lower $scheme }}://$(HOLDFAST_ID).{{ include "holdfast.service" . }}:7400,{{ include "holdfast.endpoints" . }}" }
             {{- if $hasTls }}
             - { name: HOLDFAST_CA, value: "/etc/holdfast-tls/$(HOLDFAST_ID)/ca.crt" }
             {{- end }}
