@@ -1,6 +1,6 @@
 /**
- * Checks the Helm chart with Helm and a real Kubernetes API server, but without controllers: pods.full.test.ts
- * adds those. `UPDATE=1` regenerates the plain manifest.
+ * Checks the Helm chart with Helm and a real Kubernetes API server, but without controllers or a kubelet:
+ * pods.full.test.ts adds those. `UPDATE=1` regenerates the plain manifest.
  */
 import { generateKeyPairSync, X509Certificate } from "node:crypto";
 import { cpSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
@@ -323,6 +323,16 @@ describe.skipIf(!hasControlPlane)("with a Kubernetes API server", () => {
       expect(reused).toContain("preStop");
       expect(await upgrade("--reset-values")).toBe(reused);
       expect(await uidOf("old")).toBe(uid);
+    });
+
+    it("rejects the upgrade while a pod is down", async () => {
+      extractReleasedChart(at("degraded"));
+      await plane.shell(`helm install degraded ./degraded
+        kubectl patch statefulset degraded --subresource status -p '{"status":{"replicas":3,"readyReplicas":2}}'`);
+
+      await expect(plane.shell(`helm upgrade degraded ${chart}`)).rejects.toThrow(
+        "Only 2 of 3 pods are ready",
+      );
     });
 
     it("keeps its parent's name as a dependency", async () => {

@@ -53,6 +53,7 @@ describe.skipIf(!hasHelm || !hasReleasedChart)("compared with a released chart",
     ["0810776a", true, [], ["fullnameOverride=locks"]],
     ["9fe79396", false, features, features],
     ["9fe79396", true, features, features],
+    ["f73ec4b8", false, features, features],
   ])("keeps the names and immutable fields of %s (dependency: %s)", (commit, isDependency, before, after) => {
     const released = identitiesOf(render(commit, isDependency, ...before));
 
