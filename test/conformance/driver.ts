@@ -53,7 +53,7 @@ export class Driver {
     this.#child.on("close", (code, signal) => {
       this.hasExited = true;
       const message = `the driver exited with ${signal ?? code}: ${this.#stderr}`;
-      for (const [id, resolve] of this.#pending) resolve({ id, error: "exited", message });
+      for (const id of this.#pending.keys()) this.#settle({ id, error: "exited", message });
     });
   }
 
@@ -64,6 +64,10 @@ export class Driver {
       this.events.push(reply);
       return this.onEvent?.(reply);
     }
+    this.#settle(reply);
+  }
+
+  #settle(reply: Reply): void {
     if (reply.error !== undefined) this.failures.set(reply.id, reply);
     this.#pending.get(reply.id)?.(reply);
     this.#pending.delete(reply.id);

@@ -108,14 +108,18 @@ func clientOn(nodes *nodes, drain *drain, options Options) *Client {
 	if options.Label == "" && options.As != "" {
 		options.Label = labelOf(options.As)
 	} else if options.Label == "" {
-		host, _ := os.Hostname()
-		options.Label = filepath.Base(os.Args[0]) + "@" + host
+		options.Label = defaultLabel()
 	}
 	options.Metadata = merged(nil, options.Metadata)
 	c := &Client{options: options, nodes: nodes, clock: clock{start: time.Now()}, turn: make(chan struct{}, 1), changed: make(chan struct{})}
 	c.drain, c.states.last = drain, StateHealthy
 	c.ctx, c.cancel = context.WithCancelCause(context.Background())
 	return c
+}
+
+func defaultLabel() string {
+	host, _ := os.Hostname()
+	return filepath.Base(os.Args[0]) + "@" + host
 }
 
 // run starts a goroutine that Close waits for. After Close it starts none, and returns false.
@@ -184,7 +188,7 @@ func (c *Client) sessionOrOpening(ctx context.Context) (*session, *opening, erro
 }
 
 func (c *Client) openInto(o *opening) {
-	o.session, o.err = c.open(c.ctx)
+	o.session, o.err = c.open(c.ctx, c.options.TTL, c.options.Label)
 	c.turn <- struct{}{}
 	if c.opening = nil; o.err == nil {
 		c.session = o.session

@@ -18,6 +18,7 @@ const outageTimeout = 24 * time.Hour
 type Lock struct {
 	name, claim string
 	fence       int64
+	jobKey      string // Set before the work starts.
 	spec        *claimSpec
 	session     *session
 	owner       *owner

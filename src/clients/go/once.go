@@ -39,12 +39,14 @@ type job struct {
 	note       string
 	number     uint64
 	isNumbered bool
+	schedule   map[string]any // If set, the note comes from the cluster.
+	attemptID  string         // Of the attempt that records the note, if the cluster has confirmed its start.
 }
 
 func (c *Client) once(ctx context.Context, name string, j job, work Work, options []LockOption) (ran bool, err error) {
-	state := &workRun{key: j.note}
+	state := &workRun{isJob: true}
 	run := func(ctx context.Context, l *Lock) error {
-		if isDue, err := j.reserve(ctx, l); err != nil || !isDue {
+		if isDue, err := j.start(ctx, l, &state.attempt); err != nil || !isDue {
 			state.isSkipped = err == nil
 			return err
 		} else if err := l.Err(); err != nil {
@@ -66,6 +68,7 @@ func (c *Client) once(ctx context.Context, name string, j job, work Work, option
 	if err != nil {
 		return false, err
 	}
+	l.jobKey = j.note
 	for _, outer := range heldIn(ctx) {
 		if outer.term != nil && outer.term.beginJob() {
 			defer outer.term.endJobs(1)
@@ -98,6 +101,30 @@ func (l *Lock) runAndUnlock(ctx context.Context, work Work) (err error) {
 		}
 	}()
 	return work(l.Context(ctx), l)
+}
+
+// start starts the attempt, and reports whether the job must run.
+func (j *job) start(ctx context.Context, l *Lock, a *attempt) (bool, error) {
+	started, err := a.start(ctx, l, *j)
+	if err != nil {
+		return false, err
+	}
+	if a.isConfirmed {
+		j.attemptID = a.id
+	}
+	if j.schedule == nil {
+		return j.reserve(ctx, l)
+	}
+	j.note, l.jobKey = started.JobKey, started.JobKey
+	return started.Due, nil
+}
+
+// withAttempt makes the record count as the attempt's success.
+func (j job) withAttempt(body map[string]any) map[string]any {
+	if j.attemptID != "" {
+		body["attemptId"] = j.attemptID
+	}
+	return body
 }
 
 // reserve reports whether the job must run. If so, it has reserved space to record the success.
@@ -146,14 +173,14 @@ func (j job) recordWhileHeld(l *Lock) error {
 // record ignores the caller's context, because a job that has succeeded must not run again. It never lowers a recorded number.
 func (j job) record(l *Lock) error {
 	if !j.isNumbered {
-		return l.write(l.firstLock(), j.note, map[string]any{"once": true})
+		return l.write(l.firstLock(), j.note, j.withAttempt(map[string]any{"once": true}))
 	}
 	for {
 		current, err := l.currentNote(l.ctx)
 		if err != nil {
 			return err
 		}
-		if err := l.write(l.firstLock(), j.noteAfter(current), map[string]any{"replaces": current}); !hasCode(err, "note-changed") {
+		if err := l.write(l.firstLock(), j.noteAfter(current), j.withAttempt(map[string]any{"replaces": current})); !hasCode(err, "note-changed") {
 			return err
 		}
 	}
@@ -163,7 +190,7 @@ func (j job) record(l *Lock) error {
 func (j job) recordLate(l *Lock) bool {
 	s := l.session
 	l.writing.Lock()
-	body := map[string]any{"lock": l.firstLock(), "note": j.note, "once": !j.isNumbered, "seen": l.revision}
+	body := j.withAttempt(map[string]any{"lock": l.firstLock(), "note": j.note, "once": !j.isNumbered, "seen": l.revision})
 	l.writing.Unlock()
 	for {
 		if j.isNumbered {

@@ -71,6 +71,9 @@ func OverdueAfter(after time.Duration) LockOption {
 	return func(spec *claimSpec) { spec.overdueAfter = &after }
 }
 
+// KeepError stores the message of a monitored job's error. Anyone who can read the lock can read it.
+func KeepError() LockOption { return func(spec *claimSpec) { spec.keepsError = true } }
+
 // MinHold keeps the lock unavailable for this long after the grant, even if it is unlocked sooner. Use it for jobs that several machines
 // start at nearly the same time.
 func MinHold(least time.Duration) LockOption { return field("minHoldMs", least.Milliseconds()) }
@@ -124,6 +127,7 @@ type claimSpec struct {
 	newFields map[string]any // As in request.
 
 	overdueAfter *time.Duration
+	keepsError   bool
 	isForWork    bool
 	isCampaign   bool
 	begun        time.Time // When the call began.

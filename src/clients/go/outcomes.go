@@ -17,7 +17,8 @@ func (t *termination) Error() string { return t.detail }
 
 // workRun is one run of a Work function.
 type workRun struct {
-	key          string // Of a run-once job.
+	attempt      attempt
+	isJob        bool // A run-once job starts its attempt itself, once it has its guard lock.
 	isTerm       bool
 	isSkipped    bool
 	isRecording  bool  // The work has succeeded under a valid hold.
@@ -59,51 +60,14 @@ func (run *workRun) reporting(work Work) Work {
 				loss = run.interruption
 			}
 			outcome, cause := outcomeOf(*run, loss, err, ctx.Err() != nil)
-			l.report(outcome, cause, run.key)
+			run.attempt.end(l, outcome, cause, l.jobKey, err)
 		}()
-		if err := l.startJob(ctx); err != nil {
-			return err
+		if !run.isJob {
+			if _, err := run.attempt.start(ctx, l, job{}); err != nil {
+				return err
+			}
 		}
 		return work(ctx, l)
-	}
-}
-
-// startJob fails only if the lock is lost. A job that cannot be monitored still runs.
-func (l *Lock) startJob(ctx context.Context) error {
-	if l.spec.overdueAfter == nil {
-		return nil
-	}
-	c, err := l.session.client, errors.New("the cluster is older than 0.5.0")
-	if c.nodes.hasNewNode.Load() {
-		timeout := startJobTimeout(c.nodes.timeout)
-		limited, cancel := context.WithTimeout(ctx, timeout) // Also counts the time behind other requests.
-		defer cancel()
-		_, err = l.postWithin(limited, timeout, ":start-job", map[string]any{"overdueAfterMs": l.spec.overdueAfter.Milliseconds()})
-	}
-	if err != nil && l.Err() == nil {
-		c.warn(ctx, "holdfast: the job "+l.name+" runs unmonitored", err)
-	}
-	return l.Err()
-}
-
-// report leaves the outcome for the release. A named holder's hold continues, so its outcome needs a request.
-func (l *Lock) report(outcome, cause, key string) {
-	if outcome == "" {
-		return
-	}
-	fields := map[string]any{"outcome": outcome}
-	if cause != "" {
-		fields["cause"] = cause
-	}
-	if key != "" {
-		fields["jobKey"] = key
-	}
-	c := l.session.client
-	if via := deliveryOf(outcome, key, c.isNamed(), l.spec.overdueAfter != nil); via == withRelease {
-		l.outcome.Store(&fields)
-	} else if via == byRequest && c.nodes.hasNewNode.Load() {
-		r := request{method: "POST", path: "/v1/claims/" + l.claim + ":report", session: l.session.id, body: fields, timeout: reportTimeout}
-		_, _ = l.session.request(context.Background(), r)
 	}
 }
 

@@ -20,7 +20,7 @@ func TestJobsRunThroughANewFollowerOfAnOldLeader(t *testing.T) {
 		body, _ := io.ReadAll(r.Body)
 		r.Body = io.NopCloser(bytes.NewReader(body))
 		status, problem := 422, `{"code":"invalid","errors":[{"unknown":true}]}`
-		if strings.HasSuffix(r.URL.Path, ":start-job") {
+		if strings.Contains(r.URL.Path, ":start-") {
 			status, problem = 404, `{"code":"not-found"}`
 		} else if !regexp.MustCompile(`"(outcome|standby)"`).Match(body) {
 			leader.ServeHTTP(w, r)
@@ -34,7 +34,7 @@ func TestJobsRunThroughANewFollowerOfAnOldLeader(t *testing.T) {
 	client := newClient(t, Options{Endpoints: []string{server.URL}})
 	name, work := "old-leader", func(context.Context, *Lock) error { return nil }
 	check(t, client.WithLock(background, name, work, OverdueAfter(time.Hour)), client.Elect(background, name, "", work))
-	if state := look(t, name).State; state != "free" || rejections.Load() != 3 {
+	if state := look(t, name).State; state != "free" || rejections.Load() != 4 {
 		t.Error(state, rejections.Load())
 	}
 }

@@ -15,6 +15,7 @@ var errMaxHold = &termination{"max-hold", "its maximum hold time elapsed"}
 type session struct {
 	client  *Client
 	id, ref string
+	ttl     time.Duration
 	cluster *identity
 	ctx     context.Context // Ends with the session.
 	cancel  context.CancelCauseFunc
@@ -39,7 +40,7 @@ type session struct {
 }
 
 // open opens a session, or joins that of a named holder.
-func (c *Client) open(ctx context.Context) (*session, error) {
+func (c *Client) open(ctx context.Context, ttl time.Duration, label string) (*session, error) {
 	hasResponded, err := c.nodes.checkCluster(ctx)
 	if err != nil {
 		return nil, err
@@ -48,9 +49,9 @@ func (c *Client) open(ctx context.Context) (*session, error) {
 	if c.isNamed() {
 		id = namedSessionID(c.options.As)
 	}
-	body := map[string]any{"label": c.options.Label}
-	if c.options.TTL != 0 {
-		body["ttlMs"] = c.options.TTL.Milliseconds()
+	body := map[string]any{"label": label}
+	if ttl != 0 {
+		body["ttlMs"] = ttl.Milliseconds()
 	}
 	if len(c.options.Metadata) > 0 {
 		body["metadata"] = c.options.Metadata
@@ -79,7 +80,7 @@ func (c *Client) open(ctx context.Context) (*session, error) {
 
 func (c *Client) startSession(id string, cluster *identity, sent time.Duration, opened response) *session {
 	s := &session{
-		client: c, id: id, ref: opened.SessionRef, cluster: cluster,
+		client: c, id: id, ref: opened.SessionRef, ttl: milliseconds(opened.TTLMs), cluster: cluster,
 		wake: make(chan struct{}, 1), renew: make(chan struct{}, 1),
 		lease: leaseOf(sent, opened), history: renewalHistory{renewedAt: sent, tries: map[string]string{}}, checkDue: c.clock.now(),
 		locks: map[*Lock]struct{}{}, pending: map[string]*Lock{}, reported: map[string]error{},

@@ -32,6 +32,7 @@ type response struct {
 
 	// Sessions.
 	SessionRef, CreatedAt string
+	TTLMs                 int64
 	LeaseMs, RenewAfterMs int64
 	Ended                 endedView
 	Revokes               []revokeView
@@ -47,6 +48,11 @@ type response struct {
 	Holders []holderView
 	Note    string
 	Done    bool
+
+	// Attempts.
+	Due      bool
+	JobKey   string
+	Warnings []struct{ Code, Message string }
 }
 
 type fieldError struct{ Unknown bool }

@@ -11,12 +11,14 @@ import com.example.holdfast.NotAcquiredException;
 import com.example.holdfast.NotRecordedException;
 import com.example.holdfast.Resource;
 import com.example.holdfast.Revocation;
+import com.example.holdfast.Schedule;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.lang.reflect.Field;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.time.ZoneOffset;
 import java.util.Collections;
 import java.util.HashMap;
 import java.util.List;
@@ -74,7 +76,7 @@ final class JavaDriver {
       if (response != null) {
         emit(response);
       }
-    } catch (Exception e) {
+    } catch (Exception | Error e) {
       fail(e);
     }
   }
@@ -159,7 +161,13 @@ final class JavaDriver {
       wanted = wanted.overdueAfter(duration("overdueAfterMs"));
     }
     Job<ExecutionException> job = this::runJob;
-    if (request.containsKey("leads")) {
+    if (request.containsKey("keepsError")) {
+      wanted = wanted.keepError();
+    }
+    if (request.containsKey("schedule")) {
+      Schedule schedule = Schedule.of(string("schedule"), ZoneOffset.UTC).dueWithin(Duration.ofMinutes(1));
+      client.onceScheduled(wanted, request.containsKey("rerun") ? schedule.rerun() : schedule, job);
+    } else if (request.containsKey("leads")) {
       client.elect(string("leads"), "value", term -> {
         client.once(LockRequest.of(string("name")), "k", job);
         Thread.sleep(Long.MAX_VALUE);
@@ -171,6 +179,9 @@ final class JavaDriver {
     } else {
       client.withLock(wanted, held -> {
         job.run(held);
+        if (request.containsKey("releases")) {
+          held.close();
+        }
         return null;
       });
     }
@@ -194,7 +205,7 @@ final class JavaDriver {
       resumed.join();
     }
     if (Boolean.TRUE.equals(request.get("fails"))) {
-      throw new IllegalStateException("The work failed.");
+      throw new IllegalStateException("the work failed: " + held.jobKey());
     } else if (request.containsKey("inner")) {
       Callable<Void> task = () -> client.withLock(LockRequest.of(string("inner")), inner -> null);
       client.holders(string("inner")); // A call on the function's own thread needs no wrapper.

@@ -11,7 +11,7 @@ import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
 
-from holdfast import Holdfast, LockLost, NotAcquired, NotRecorded
+from holdfast import Holdfast, LockLost, NotAcquired, NotRecorded, Schedule
 
 FEATURES = (
     "shared permits slots several notes once named max-hold elections changes deadlock cancel check crowd "
@@ -160,15 +160,21 @@ class Driver:
                 ThreadPoolExecutor(1).submit(
                     hold.wrap(self.client.lock(request["inner"])(lambda: None))
                 ).result()
+            if request.get("releases"):
+                hold.release()
             if request.get("fails") or request.get("failsOnSignal"):
-                raise OSError("the work failed")
+                raise OSError(f"the work failed: {hold.job_key}")
 
         def run():
             options = {
                 "max_hold": seconds(request.get("maxHoldMs")),
                 "overdue_after": seconds(request.get("overdueAfterMs")),
+                "keep_error": "keepsError" in request,
             }
-            if request["via"] == "once":
+            if "schedule" in request:
+                schedule = Schedule(request["schedule"], "UTC", 60, "rerun" in request)
+                self.client.once(request["name"], schedule, work, **options)
+            elif request["via"] == "once":
                 self.client.once(request["name"], request.get("key", "k"), work, **options)
             elif request["via"] == "elect":
                 self.client.elect(request["name"], work)

@@ -86,10 +86,18 @@ const operations = {
     return runs.get(hold).exited;
   },
   // A signal always ends the command, as with `failsOnSignal`.
-  async work({ id, name, via, key = "k", fails, ...limits }) {
+  async work({ id, name, via, key = "k", fails, schedule, rerun, keepsError, ...limits }) {
+    const job = schedule
+      ? ["--schedule", schedule, "--time-zone", "UTC", "--due-within", "1m"]
+      : ["--once", key];
     const { child, exited, started } = run(
-      [...flagsOf([{ lock: name }], limits), ...(via === "once" ? ["--once", key] : [])],
-      `echo working; read _; exit ${fails ? 1 : 0}`,
+      [
+        ...flagsOf([{ lock: name }], limits),
+        ...(via === "once" ? job : []),
+        ...(rerun ? ["--rerun"] : []),
+        ...(keepsError ? ["--keep-stderr"] : []),
+      ],
+      `echo working; read _; ${keepsError ? "echo the work failed: $HOLDFAST_SCHEDULED_AT >&2;" : ""} exit ${fails ? 1 : 0}`,
       via === "elect" ? "elect" : "run",
     );
     runs.set(id, { child, exited });

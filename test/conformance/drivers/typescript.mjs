@@ -82,8 +82,13 @@ const operations = {
     failsOnSignal,
     maxHoldMs,
     overdueAfterMs,
+    schedule,
+    rerun,
+    keepsError,
+    releases,
   }) {
-    const work = async ({ signal }) => {
+    const work = async (lock) => {
+      const { signal } = lock;
       const resumed = aborted(signalOf(id));
       const signaled = aborted(signal).then(() => emit({ event: "signaled", id }));
       if (closes) await holdfast.close();
@@ -91,12 +96,19 @@ const operations = {
       emit({ event: "working", id });
       await (failsOnSignal ? signaled : resumed);
       if (inner !== undefined) await holdfast.withLock(inner, () => undefined);
-      if (fails || failsOnSignal) throw new Error("the work failed");
+      if (releases) await lock.release();
+      if (fails || failsOnSignal) throw new Error(`the work failed: ${lock.jobKey}`);
     };
-    const options = { maxHoldMs, overdueAfterMs };
+    const options = { maxHoldMs, overdueAfterMs, keepError: keepsError };
     if (leads !== undefined)
       await holdfast.elect(leads, (term) => holdfast.once(name, key, work).then(() => aborted(term.signal)));
-    else if (via === "once") await holdfast.once(name, key, options, work);
+    else if (via === "once")
+      await holdfast.once(
+        name,
+        schedule ? { schedule, timeZone: "UTC", dueWithinMs: 60_000, rerun } : key,
+        options,
+        work,
+      );
     else await (via === "elect" ? holdfast.elect(name, work) : holdfast.withLock(name, options, work));
   },
   resume: abort,

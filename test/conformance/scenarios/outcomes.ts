@@ -1,7 +1,7 @@
 /** Each attempt of a job has one outcome, which is the same in every client. */
 import { expect } from "vitest";
 import type { Driver } from "../driver.ts";
-import type { Scenario, Scene } from "../scene.ts";
+import { type Scenario, type Scene, shortTtlMs } from "../scene.ts";
 
 const monitored = { overdueAfterMs: 3_600_000 };
 
@@ -99,6 +99,77 @@ export const outcomes: readonly Scenario[] = [
 
       expect(await jobsOf(scene)).toMatchObject([{ state: "ok", lastOutcome: "succeeded" }]);
       expect(await scene.operator.heldUnder(scene.prefix)).toEqual([scene.name("job")]);
+    },
+  },
+  {
+    title: "runs a scheduled job once per time, stores its error, and rejects an invalid schedule",
+    needs: ["outcomes"],
+    prepare: untilJobsAreSupported,
+    async run(scene) {
+      const { client } = await scene.client();
+      const now = new Date();
+      const jobKey = `${now.toISOString().slice(0, 16)}:00Z`;
+      const job = { via: "once", schedule: `${now.getUTCMinutes()} ${now.getUTCHours()} * * *` };
+
+      await runWork(scene, client, "job", { ...job, fails: true, keepsError: true });
+      await runWork(scene, client, "job", job);
+      await client.call("work", { name: scene.name("job"), ...job });
+      await runWork(scene, client, "job", { ...job, rerun: true });
+      const invalid = await client.send("work", {
+        name: scene.name("never"),
+        via: "once",
+        schedule: "0 0 31 2 *",
+      }).reply;
+
+      expect(JSON.stringify(invalid)).toContain("never fires");
+      const success = { outcome: "succeeded", jobKey };
+      const failure = {
+        outcome: "failed",
+        jobKey,
+        error: expect.stringContaining(`the work failed: ${jobKey}`),
+      };
+      expect(await jobsOf(scene)).toMatchObject([
+        { state: "ok", overdueAfterMs: 60_000, runs: [success, success, failure] },
+      ]);
+    },
+  },
+  {
+    title: "records a killed step as lost, while another step keeps the hold and succeeds",
+    needs: ["outcomes", "named", "callbacks"],
+    prepare: untilJobsAreSupported,
+    async run(scene) {
+      const begin = async (work: object) => {
+        const { client } = await scene.client({ as: scene.name("pipeline"), ttlMs: shortTtlMs });
+        const call = client.send("work", { name: scene.name("job"), ...work });
+        await scene.untilEvent(client, call, "working");
+        return { client, call };
+      };
+      const [killed, other] = await Promise.all([
+        begin({ via: "lock", ...monitored }),
+        begin({ via: "once" }),
+      ]);
+
+      killed.call.reply.catch(() => undefined);
+      killed.client.signal("SIGKILL");
+      await other.client.call("resume", { hold: other.call.id });
+      await scene.until("the step's loss", async () =>
+        JSON.stringify(await jobsOf(scene)).includes('"lost"'),
+      );
+
+      expect(await jobsOf(scene)).toMatchObject([{ state: "failing", runs: [{ outcome: "lost" }] }]);
+      expect(await scene.operator.heldUnder(scene.prefix)).toEqual([scene.name("job")]);
+    },
+  },
+  {
+    title: "reports monitored work that releases its hold early",
+    needs: ["outcomes", "callbacks"],
+    prepare: untilJobsAreSupported,
+    async run(scene) {
+      const { client } = await scene.client();
+
+      await runWork(scene, client, "job", { via: "lock", releases: true, ...monitored });
+
+      expect(await jobsOf(scene)).toMatchObject([{ state: "ok", runs: [{ outcome: "succeeded" }] }]);
     },
   },
 ];

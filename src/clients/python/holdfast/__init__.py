@@ -16,7 +16,7 @@ from ._events import CallEvent, FailedWait, LockEvent, SessionState
 from ._health import Health
 from ._hold import Hold, Revocation
 from ._lock import Lock as Lock
-from ._once import OnceResult
+from ._once import OnceResult, Schedule
 from ._version import __version__ as __version__
 
 # Without Lock, so that `import *` does not shadow threading.Lock.
@@ -36,5 +36,6 @@ __all__ = [
     "NotRecorded",
     "OnceResult",
     "Revocation",
+    "Schedule",
     "SessionState",
 ]

@@ -13,6 +13,7 @@ import uuid
 from typing import Generator, NamedTuple, Optional, Tuple
 
 from ._arguments import Target, lock_path, name_of, trim
+from ._attempt import Attempt
 from ._claims import POLL_SECONDS, Claim
 from ._clock import now
 from ._concurrency import AwaitableEvent
@@ -25,10 +26,8 @@ from ._errors import (
     lost_error,
     rejection_error,
 )
-from ._events import logger
 from ._lease import deadline_of
-from ._loss import MAX_HOLD, Loss, session_ended
-from ._reports import start_job_seconds
+from ._loss import MAX_HOLD, session_ended
 from ._runtime import Runtime
 from ._session import Session
 from ._transport import Abandoned
@@ -65,6 +64,7 @@ _Outcome = Optional[Tuple[float, int, Json]]
 class Acquisition:
     def __init__(self, runtime: Runtime, target: Target, wait: float | None, owner: str | None, is_own: bool):
         self.grant: Grant | None = None
+        self.attempt: Attempt | None = None
         self.owner = owner
         self._runtime, self._target, self._is_own = runtime, target, is_own
         self._started = time.monotonic()
@@ -88,7 +88,11 @@ class Acquisition:
         """Gives up without blocking, even during a step. Returns true if `release` should follow."""
         self._is_cancelled = True
         current = self._current
-        return current is not None and current[0].give_up(current[1])
+        outcome = None
+        if self.attempt is not None:  # Its block will never run.
+            outcome = {"outcome": "skipped"}
+            self.attempt.abandon()
+        return current is not None and current[0].give_up(current[1], outcome)
 
     def wake(self) -> None:
         """Ends the Pause of a cancelled acquisition."""
@@ -110,22 +114,9 @@ class Acquisition:
 
     def _run(self) -> Generator[Pause, None, None]:
         yield from self._acquire()
-        if self.grant is not None and self._target.overdue_after_ms is not None:
-            self._start_job(self.grant.session, self.grant.claim)
-
-    def _start_job(self, session: Session, claim: Claim) -> None:
-        """The job runs even if this fails, unless the lock is lost."""
-        path, body = f"/v1/claims/{claim.id}:start-job", {"overdueAfterMs": self._target.overdue_after_ms}
-        try:
-            timeout = start_job_seconds(session.nodes.timeout)
-            status, view = session.nodes.request("POST", path, body, session.id, timeout=timeout)
-            if status == 410 or view.get("code") == "claim-lost":
-                claim.lose(Loss(view["detail"]))
-            else:
-                expect_success((status, view))
-        except HoldfastError as error:
-            reason = "it requires nodes of 0.5.0 or later" if error.code == "not-found" else error
-            logger.warning("The job %s runs without monitoring: %s", self._target.name, reason)
+        if self.grant is not None and self._target.overdue_after_ms is not None and not self._target.is_job:
+            self.attempt = Attempt(self.grant.session, self.grant.claim, self._target)
+            self.attempt.start(self._runtime, {})
 
     def _acquire(self) -> Generator[Pause, None, None]:
         while True:

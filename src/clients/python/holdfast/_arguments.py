@@ -27,6 +27,8 @@ class Target(NamedTuple):
     lock_names: frozenset[str]  # Trimmed, and without semaphores.
     is_campaign: bool = False
     overdue_after_ms: int | None = None  # Set for a monitored job.
+    keeps_error: bool = False
+    is_job: bool = False  # A `once` job starts its attempt itself, once it has its guard lock.
 
     @property
     def name(self) -> str:

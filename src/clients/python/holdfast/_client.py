@@ -12,7 +12,6 @@ import inspect
 import math
 import numbers
 import os
-import socket
 import threading
 import time
 from typing import AsyncIterator, Awaitable, Callable, Iterable, Iterator, Mapping, TypeVar
@@ -43,9 +42,9 @@ from ._health import Health, check_health
 from ._hold import Hold, enclosing_blocks, registry
 from ._lock import Lock
 from ._nodes import Nodes
-from ._once import Job, OnceResult
+from ._once import Job, OnceResult, Schedule
 from ._owners import Caller, current_caller
-from ._runtime import Lifecycle, Runtime, closed_error
+from ._runtime import Lifecycle, Runtime, closed_error, host_label
 from ._session import Session
 from ._shutdown import deadlines_after, holds_in_use, is_needed_by_work, stop_waits_and_terms, wait_until
 from ._term_jobs import TermJob
@@ -129,6 +128,7 @@ class Holdfast:
         metadata: Mapping[str, str] | None = None,
         beside: Hold | None = None,
         overdue_after: Duration | None = None,
+        keep_error: bool = False,
     ) -> Lock:
         """Returns a lock, which is not yet acquired. Acquiring raises NotAcquired after `wait`.
 
@@ -140,12 +140,13 @@ class Holdfast:
 
         With `beside`, a hold of this client, the claim bypasses the queues of that hold's shared locks.
         `overdue_after` makes the lock a monitored job, whose attempts are its `with` blocks.
+        `keep_error` stores the message of its exception, which anyone who can read the lock can read.
         """
         check_type("latest", latest, str, "a string")
         check_type("latest_number", latest_number, numbers.Number, "an integer")
         fields = _claim_fields(max_hold, min_hold, lock_delay, metadata, beside)
         target = lock_target(name, shared, {**fields, "latest": latest, "latestNumber": latest_number})
-        return self._create(target.monitored(overdue_after), wait)
+        return self._create(target.monitored(overdue_after)._replace(keeps_error=keep_error), wait)
 
     def permits(
         self,
@@ -174,19 +175,28 @@ class Holdfast:
     def once(
         self,
         name: str,
-        key: str | int,
+        key: str | int | Schedule,
         work: Callable[[Hold], T],
         *,
         wait: Duration | None = None,
         max_hold: Duration | None = None,
         overdue_after: Duration | None = None,
+        keep_error: bool = False,
     ) -> OnceResult[T]:
         """Runs `work` under the lock, unless the job `key` has already succeeded.
 
-        An integer key is also skipped if a job with a higher number has succeeded.
+        An integer key is also skipped if a job with a higher number has succeeded. With a Schedule, the key
+        is the last scheduled time, and the job is monitored.
         """
         job, started = Job(key), time.monotonic()
-        lock = self.lock(normalize("name", name), wait, max_hold=max_hold, overdue_after=overdue_after)
+        lock = self.lock(
+            normalize("name", name),
+            wait,
+            max_hold=max_hold,
+            overdue_after=overdue_after,
+            keep_error=keep_error,
+        )
+        lock._state.target = lock._state.target._replace(is_job=True)
         with lock as hold, contextlib.ExitStack() as stack:
             if self._name is not None:
                 hold._depend_on(stack.enter_context(self._guard(hold, wait, started)))
@@ -199,15 +209,23 @@ class Holdfast:
     async def once_async(
         self,
         name: str,
-        key: str | int,
+        key: str | int | Schedule,
         work: Callable[[Hold], Awaitable[T]],
         *,
         wait: Duration | None = None,
         max_hold: Duration | None = None,
         overdue_after: Duration | None = None,
+        keep_error: bool = False,
     ) -> OnceResult[T]:
         job, started, workers = Job(key), time.monotonic(), self._runtime.get().workers
-        lock = self.lock(normalize("name", name), wait, max_hold=max_hold, overdue_after=overdue_after)
+        lock = self.lock(
+            normalize("name", name),
+            wait,
+            max_hold=max_hold,
+            overdue_after=overdue_after,
+            keep_error=keep_error,
+        )
+        lock._state.target = lock._state.target._replace(is_job=True)
         async with TermJob() as term_job, lock as hold, contextlib.AsyncExitStack() as stack:
             if self._name is not None:
                 hold._depend_on(await stack.enter_async_context(self._guard(hold, wait, started)))
@@ -478,5 +496,5 @@ def _claim_fields(
 
 def _default_label(name: str | None) -> str:
     if name is None:
-        return f"{os.environ.get('USER') or 'python'}@{socket.gethostname()}"
+        return host_label()
     return name if len(name) <= _LABEL_LENGTH_MAX else f"{name[:40]}\u2026{name[-80:]}"

@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING, Any, Callable, Literal, NamedTuple, Protocol, 
 
 from ._acquire import Grant
 from ._arguments import Target, name_of, normalize, trim
+from ._attempt import Attempt
 from ._clock import now
 from ._concurrency import AwaitableEvent
 from ._errors import Json, expect_success, lost_error
@@ -63,6 +64,8 @@ class Hold:
         self.slots: list[int] = []
         """The numbers of the permits, with `slots=True`."""
         self.notes: dict[str, str] = {}
+        self.job_key: str | None = None
+        """Inside `once`, the job's key. With a Schedule, it is the scheduled time, in UTC."""
         self.lost = AwaitableEvent()
         """Set when the hold is lost, before another client can be granted the lock.
 
@@ -76,7 +79,7 @@ class Hold:
         self._permits_owner: str | None = None  # For permits that one process of a named holder has.
         self._guard: Hold | None = None  # Another hold on which this one depends.
         self._dependent: Hold | None = None
-        self._job_key: str | None = None  # Set once a `once` job has been checked.
+        self._attempt: Attempt | None = None
         self._is_skipped = False
         self._outcome: Json | None = None
         self._revision = 0
@@ -217,6 +220,17 @@ class Hold:
                 self._outcome = outcome
             return self._blocks == 0
 
+    def _record_error(self, error: object) -> None:
+        if self._attempt is not None:
+            self._attempt.record_error(error)
+
+    def _late_report(self) -> Callable[[], None] | None:
+        """Returns what ends the attempt of a block that has released its hold early."""
+        attempt, outcome = self._attempt, self._outcome
+        if attempt is None or outcome is None or not self._is_left:
+            return None
+        return lambda: attempt.report_after_release(outcome)
+
     def _exit(self, hold: Hold | None, error_type: object) -> None:
         self._state.leave_block(hold or (None if self._is_left else self), error_type)
 
@@ -325,12 +339,16 @@ class Hold:
     def _outcome_after(self, error_type: object) -> Json | None:
         """Returns what the end of the hold's outermost `with` block reports, if anything."""
         if self._state.is_guard or error_type is GeneratorExit:
-            return None
+            return None if self._attempt is None else {"outcome": "skipped"}
         loss = self._loss() or self._interruption
+        if loss == RELEASED and self._attempt is not None:
+            loss = None
         if self._state.target.is_campaign:
             return {"outcome": "failed"} if has_term_failed(error_type, loss, self.lost.is_set()) else None
-        outcome = outcome_of(error_type, loss, is_job=self._job_key is not None, is_skipped=self._is_skipped)
-        return outcome if self._job_key is None else {**outcome, "jobKey": self._job_key}
+        outcome = outcome_of(error_type, loss, is_job=self.job_key is not None, is_skipped=self._is_skipped)
+        if self._attempt is not None:
+            outcome.update(self._attempt.error_fields)
+        return outcome if self.job_key is None else {**outcome, "jobKey": self.job_key}
 
     def _stop(self) -> Release | None:
         """Ends the hold in this process, without blocking. Returns None if that has already happened."""
@@ -391,10 +409,16 @@ class LockState:
 
     def leave_block(self, hold: Hold | None, error_type: object) -> None:
         if hold is None or hold._leave(error_type):
+            if report := None if hold is None else hold._late_report():
+                report()
             self.release(hold, error_type)
 
     async def leave_block_async(self, hold: Hold | None, error_type: object) -> None:
         if hold is None or hold._leave(error_type):
+            if report := None if hold is None else hold._late_report():
+                job = self.runtime.get().releasers.submit(report)
+                if error_type is not GeneratorExit:
+                    await job.finish()
             await self.release_async(hold, error_type)
 
     def release(self, hold: Hold | None, error_type: object) -> None:
@@ -455,7 +479,9 @@ class Release:
         hold = self._hold
         runtime = hold._state.runtime.get()
         try:
-            if self._outcome is not None:
+            if self._outcome is not None and hold._attempt is not None:
+                hold._attempt.report(self._outcome)
+            elif self._outcome is not None:
                 hold._session.report(hold._claim, self._outcome)
             if self._is_needed and self._loss is None:
                 hold._session.releasing_holds.add(hold._claim)

@@ -8,9 +8,11 @@ from __future__ import annotations
 
 import dataclasses
 import math
+import time
 from typing import Generic, TypeVar
 
-from ._arguments import lock_path
+from ._arguments import Duration, check_type, lock_path, milliseconds, without_none
+from ._attempt import Attempt
 from ._concurrency import submitted_at
 from ._errors import HoldfastError, Json, NotRecorded, expect_success
 from ._hold import Hold
@@ -28,20 +30,58 @@ class OnceResult(Generic[T]):
     note: str  # The key of the last successful job, or the highest number of any.
 
 
+@dataclasses.dataclass(frozen=True)
+class Schedule:
+    """When your scheduler calls `once`."""
+
+    expression: str  # Five cron fields, or a nickname such as "@daily".
+    time_zone: str  # Such as "Europe/Berlin".
+    due_within: Duration | None = None  # When a missing success is overdue. Default: `max_hold`, or an hour.
+    rerun: bool = False  # Runs the job even if its scheduled time is done.
+
+    def _starting_now(self) -> Json:
+        check_type("expression", self.expression, str, "a string")
+        check_type("time_zone", self.time_zone, str, "a string")
+        fields = {"expression": self.expression, "timeZone": self.time_zone, "rerun": bool(self.rerun)}
+        due_within = milliseconds("due_within", self.due_within)
+        return without_none({**fields, "dueWithinMs": due_within, "startedAtMs": int(time.time() * 1000)})
+
+
 class Job:
-    def __init__(self, key: str | int) -> None:
-        if isinstance(key, bool) or not isinstance(key, (str, int)):
+    def __init__(self, key: str | int | Schedule) -> None:
+        if isinstance(key, bool) or not isinstance(key, (str, int, Schedule)):
             raise TypeError(f"key must be a string or an integer, not {type(key).__name__}")
         if key == "" or (isinstance(key, int) and not 0 <= key <= _NUMBER_MAX):
             raise ValueError("key must be a non-empty string, or an integer from 0 to 2**53 - 1")
-        self._note = str(key)
+        self._schedule = key._starting_now() if isinstance(key, Schedule) else None
+        self._note = "" if self._schedule else str(key)
+        self._attempt_fields: Json = {}
         self._number = key if isinstance(key, int) else None
 
     def is_due(self, hold: Hold) -> bool:
         """If the job is due, also reserves the space to record its success."""
-        is_due = self._check(hold)
-        hold._job_key, hold._is_skipped = self._note, not is_due
+        started = self._start(hold)
+        if self._schedule is None:
+            is_due = self._check(hold)
+        else:
+            hold.check()
+            is_due, self._note = bool(started["due"]), started["jobKey"]
+            hold.notes[hold._note_key(None)] = started["note"]
+        hold.job_key, hold._is_skipped = self._note, not is_due
         return is_due
+
+    def _start(self, hold: Hold) -> Json:
+        """Announces a monitored job, or a named holder's step."""
+        grant, target = hold._grant, hold._state.target
+        assert grant is not None
+        if grant.claim.is_own and self._schedule is None and target.overdue_after_ms is None:
+            return {}
+        attempt = hold._attempt = Attempt(grant.session, grant.claim, target)
+        hold.check()  # A cancelled task may have left the block already.
+        fields: Json = {"schedule": self._schedule} if self._schedule else {"jobKey": self._note}
+        started = attempt.start(hold._state.runtime.get(), fields)
+        self._attempt_fields = attempt.own_fields
+        return started
 
     def _check(self, hold: Hold) -> bool:
         # The note comes first, so that a finished job is skipped even if no space is left.
@@ -74,13 +114,15 @@ class Job:
 
     def _record(self, hold: Hold) -> None:
         if self._number is None:
-            expect_success(hold._write_note(self._note, None, {"once": True}))
+            expect_success(hold._write_note(self._note, None, {"once": True, **self._attempt_fields}))
             return
         while True:
             hold.check()
             # The work may have recorded a higher number. Rewriting it still verifies that the lock is held.
             current = _current_note(hold)
-            response = hold._write_note(self._note_after(current), None, {"replaces": current})
+            response = hold._write_note(
+                self._note_after(current), None, {"replaces": current, **self._attempt_fields}
+            )
             if response[1].get("code") != "note-changed":
                 expect_success(response)
                 return
@@ -89,6 +131,7 @@ class Job:
         """Records after a lapse. The cluster accepts that only if the hold has never ended."""
         session, key = hold._session, hold._note_key(None)
         body: Json = {"lock": key, "note": self._note, "once": self._number is None, "seen": hold._revision}
+        body.update(self._attempt_fields)
         while True:
             if self._number is not None:
                 status, view = session.nodes.request("GET", lock_path(key))

@@ -22,7 +22,7 @@ _lookup = threading.local()  # `last` is this thread's latest lookup of `__exit_
 class Pair:
     def __init__(self, is_statement: bool) -> None:
         self.is_statement = is_statement  # True for a `with` statement, false for an ExitStack.
-        self.hold: object = None  # What `__enter__` returned.
+        self.hold: Any = None  # What `__enter__` returned.
 
 
 class PairedExit:
@@ -41,6 +41,8 @@ class PairedExit:
             _lookup.last = None  # Do not keep the frame of an explicit call alive.
             if isinstance(error, SystemExit) and error.code in (None, 0):
                 error_type = SignalExit if is_from_handler(error) else CleanExit
+            if error is not None and pair.hold is not None:
+                pair.hold._record_error(error)
             return self._method(manager, pair.hold, error_type)
 
         return leave if instance is None else types.MethodType(leave, instance)

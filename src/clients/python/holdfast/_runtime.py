@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import copy
+import os
+import socket
 import threading
 from typing import Callable
 
@@ -92,6 +94,14 @@ class Runtime:
             raise closed_error()
         return session
 
+    def open_sibling(self, session: Session) -> Session | None:
+        """Tries to open a private session with the same TTL, which the caller must close."""
+        fields = {"ttlMs": session.ttl_ms, "label": host_label()}
+        try:
+            return Session(self._nodes, fields, None, self._closed, StateReporter(None))
+        except HoldfastError:
+            return None
+
     def is_locked_by_caller(self) -> bool:
         session = self.session
         return is_held_by_caller(self._mutex) or (session is not None and is_held_by_caller(session._mutex))
@@ -137,3 +147,7 @@ class Runtime:
 
 def closed_error() -> HoldfastError:
     return HoldfastError("closed", "this client was closed")
+
+
+def host_label() -> str:
+    return f"{os.environ.get('USER') or 'python'}@{socket.gethostname()}"

@@ -70,7 +70,7 @@ class Session:
         self._numbers = itertools.count(1)
         self._acks: list[int] = []
         sent, view = self._open(nodes, fields)
-        self._ref = view["sessionRef"]
+        self.ref, self.ttl_ms = view["sessionRef"], view.get("ttlMs")
         self.lease = lease_of(sent, view)
         self._history = RenewalHistory(sent)
         self.poller = ClaimPoller(self.nodes, self.id, view["revision"], self.end)
@@ -110,7 +110,7 @@ class Session:
 
     def next_claim_id(self) -> str:
         """The cluster rejects a delayed duplicate of a numbered ID even after it has forgotten the claim."""
-        return f"{self._ref}_{next(self._numbers)}" if self.name is None else str(uuid.uuid4())
+        return f"{self.ref}_{next(self._numbers)}" if self.name is None else str(uuid.uuid4())
 
     def record_final(self, body: Json) -> None:
         """Takes the final response to a claim. The next acquire lets the cluster forget that claim."""
@@ -203,13 +203,15 @@ class Session:
             self._unreleased[claim_id] = record() or self._unreleased.get(claim_id)
             self.unrecorded.pop(claim_id, None)
 
-    def report(self, claim_id: str, outcome: Json) -> None:
-        """Reports on a hold that is not released, on a best-effort basis."""
-        if self.nodes.cluster.is_reported and os.getpid() == self._pid:
-            with contextlib.suppress(HoldfastError):
-                self.nodes.request(
-                    "POST", f"/v1/claims/{claim_id}:report", outcome, self.id, timeout=REPORT_SECONDS
-                )
+    def report(self, claim_id: str, outcome: Json) -> bool:
+        """Reports on a hold that is not released. Returns false if a retry could help."""
+        if not self.nodes.cluster.is_reported or os.getpid() != self._pid:
+            return True
+        try:
+            path = f"/v1/claims/{claim_id}:report"
+            return self.nodes.request("POST", path, outcome, self.id, timeout=REPORT_SECONDS)[0] < 500
+        except HoldfastError as error:
+            return error.code != "unavailable"
 
     def release_pending(self, timeout: float | None = 2) -> None:
         """Tries once to release each claim whose release is unconfirmed."""

@@ -24,19 +24,21 @@ invalid clock callbacks break inspect supplier shutdown refresh outcomes measure
 type fields = map[string]any
 
 type request struct {
-	ID, Hold                   any
-	Op, As, Note, Outer, Inner string
-	Name, Key, Value, Prefix   string
-	TTLMs, WaitMs, MaxHoldMs   *int64
-	TimeoutMs, DeadlineMs      *int64
-	Via, TokenFile, Leads      string
-	Exits, Closes, ShutsDown   bool
-	Fails, FailsOnSignal       bool
-	OverdueAfterMs             *int64
-	HandlesSigterm             bool
-	ByMs                       int64
-	Invalid                    bool
-	Resources                  []struct {
+	ID, Hold                    any
+	Op, As, Note, Outer, Inner  string
+	Name, Key, Value, Prefix    string
+	TTLMs, WaitMs, MaxHoldMs    *int64
+	TimeoutMs, DeadlineMs       *int64
+	Via, TokenFile, Leads       string
+	Exits, Closes, ShutsDown    bool
+	Fails, FailsOnSignal        bool
+	Schedule                    string
+	Rerun, KeepsError, Releases bool
+	OverdueAfterMs              *int64
+	HandlesSigterm              bool
+	ByMs                        int64
+	Invalid                     bool
+	Resources                   []struct {
 		Lock, Semaphore, Mode string
 		Permits, Capacity     int
 		Slots                 bool
@@ -278,7 +280,7 @@ func shutdown(timeout time.Duration) (isDrained bool) {
 
 func work(r request, c *call) error {
 	errOwn := errors.New("the work failed")
-	run := func(ctx context.Context, _ *holdfast.Lock) error {
+	run := func(ctx context.Context, lock *holdfast.Lock) error {
 		if r.Closes {
 			_ = client.Close()
 		} else if r.ShutsDown {
@@ -293,8 +295,10 @@ func work(r request, c *call) error {
 			}
 			<-c.ctx.Done()
 		}
-		if r.Fails {
-			return errOwn
+		if r.Releases {
+			return lock.Unlock()
+		} else if r.Fails {
+			return fmt.Errorf("%w: %s", errOwn, lock.JobKey())
 		} else if r.Inner != "" {
 			return client.WithLock(ctx, r.Inner, func(context.Context, *holdfast.Lock) error { return nil })
 		}
@@ -307,7 +311,14 @@ func work(r request, c *call) error {
 	if r.OverdueAfterMs != nil {
 		options = append(options, holdfast.OverdueAfter(duration(r.OverdueAfterMs)))
 	}
-	if r.Leads != "" {
+	if r.KeepsError {
+		options = append(options, holdfast.KeepError())
+	}
+	if r.Schedule != "" {
+		schedule := holdfast.Schedule{Expression: r.Schedule, TimeZone: "UTC", DueWithin: time.Minute, Rerun: r.Rerun}
+		_, err := client.OnceScheduled(background, r.Name, schedule, run, options...)
+		return err
+	} else if r.Leads != "" {
 		return client.Elect(background, r.Leads, "", func(ctx context.Context, _ *holdfast.Lock) error {
 			_, err := client.Once(ctx, r.Name, "k", run)
 			<-ctx.Done()

@@ -33,7 +33,7 @@ public final class UpgradeTest extends WithCluster {
     try (Holdfast own = Holdfast.builder().endpoints("127.0.0.1:" + proxy.getAddress().getPort()).build()) {
       own.withLock(LockRequest.of(name).overdueAfter(Duration.ofHours(1)), hold -> null);
       own.elect(name, "a", term -> {});
-      expect(List.of(3, List.of()), List.of(rejections.get(), client.holders(name)));
+      expect(List.of(4, List.of()), List.of(rejections.get(), client.holders(name)));
     } finally {
       proxy.stop(0);
     }
@@ -42,7 +42,7 @@ public final class UpgradeTest extends WithCluster {
   private void handle(HttpExchange exchange) throws IOException {
     String body = new String(exchange.getRequestBody().readAllBytes(), UTF_8);
     exchange.getResponseHeaders().add("Holdfast-Node", "n1");
-    if (exchange.getRequestURI().getPath().endsWith(":start-job")) {
+    if (exchange.getRequestURI().getPath().contains(":start-")) {
       rejections.incrementAndGet();
       respond(exchange, 404, "{\"code\":\"not-found\"}");
     } else if (body.contains("\"outcome\"") || body.contains("\"standby\"")) {

@@ -35,7 +35,7 @@ final class AsyncWork<T> {
   private void run(Hold hold) {
     hold.entry.workOn(Thread.currentThread());
     try {
-      run = new WorkRun(hold, null);
+      run = new WorkRun(hold);
       run.start();
       hold.check(); // The client may have been closed before it knew of this call.
       afterwards(work.apply(hold), (value, error) -> finish(hold, value, error));

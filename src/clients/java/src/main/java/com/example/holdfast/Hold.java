@@ -21,6 +21,8 @@ public final class Hold implements AutoCloseable {
   final Activity.Entry entry;
   /** What a call that runs a function reports after the release, unless the hold is lost. */
   volatile String callOutcome = "cancelled";
+  /** Null outside a run-once job. */
+  volatile String jobKey;
 
   private final Events events;
   private final Cluster cluster;
@@ -96,6 +98,15 @@ public final class Hold implements AutoCloseable {
         .flatMap(resource -> resource.viewIn(claim.grant).list("slots").stream())
         .map(slot -> (int) slot.number())
         .collect(Collectors.toUnmodifiableList());
+  }
+
+  /**
+   * Returns the key of the job that runs under this hold. With a {@link Schedule}, it is the scheduled time.
+   *
+   * @return a key such as {@code 2027-01-04T03:00:00Z}, or an empty string outside a run-once job
+   */
+  public String jobKey() {
+    return jobKey == null ? "" : jobKey;
   }
 
   /**

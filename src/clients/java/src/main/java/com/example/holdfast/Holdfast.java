@@ -197,6 +197,23 @@ public final class Holdfast implements AutoCloseable {
   }
 
   /**
+   * Like {@link #once}, but the key is the last scheduled time, and the job is monitored.
+   *
+   * @param <E> the job's checked exception
+   * @param request the lock, whose note records the success
+   * @param schedule when your scheduler makes this call
+   * @param job the job
+   * @return true if the job ran
+   * @throws E if the job fails
+   * @throws NotRecordedException if the job succeeded, but that could not be recorded while the hold was valid
+   * @throws InterruptedException if the thread is interrupted
+   */
+  public <E extends Exception> boolean onceScheduled(LockRequest request, Schedule schedule, Job<E> job)
+      throws E, InterruptedException {
+    return run(new Once(schedule), request, job);
+  }
+
+  /**
    * Campaigns for leadership, and runs {@code lead} on another thread once elected. If leadership is lost, this
    * interrupts that thread, waits for it, and campaigns again. It retries through outages. If {@code lead} returns
    * while still the leader, this resigns and returns.
@@ -346,22 +363,26 @@ public final class Holdfast implements AutoCloseable {
 
   private <E extends Exception> boolean run(Once once, LockRequest request, Job<E> job) throws E, InterruptedException {
     try (Term.JobCall call = new Term.JobCall()) {
-      return this.<Boolean, E>runUnderHold(request, once.note, run -> {
+      return this.<Boolean, E>runUnderHold(request, once, run -> {
         Job<E> work = call.protect(job, run);
         return hold -> unnamed == null ? once.run(hold, run, work) : once.runGuarded(hold, run, unnamed, work);
       });
     }
   }
 
-  /** The key is that of a run-once job, or null. */
-  private <T, E extends Exception> T runUnderHold(LockRequest request, String key, Function<WorkRun, Work<T, E>> work)
+  /** {@code once} is null for other work. */
+  private <T, E extends Exception> T runUnderHold(LockRequest request, Once once, Function<WorkRun, Work<T, E>> work)
       throws E, InterruptedException {
     Hold hold = acquirer.acquire(request, Ownership.HOLD_AND_WAIT, Activity.Kind.FUNCTION);
     try (hold) {
-      WorkRun run = new WorkRun(hold, key);
+      WorkRun run = new WorkRun(hold);
       T result;
       try {
-        run.start();
+        if (once == null) {
+          run.start();
+        } else {
+          hold.jobKey = once.note;
+        }
         result = work.apply(run).run(hold);
       } catch (Throwable e) {
         run.end(e);

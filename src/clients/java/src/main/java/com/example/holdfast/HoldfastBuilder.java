@@ -261,7 +261,7 @@ public final class HoldfastBuilder {
   }
 
   /** Avoids InetAddress.getLocalHost(), which can block on a name lookup for seconds. */
-  private static String defaultLabel() {
+  static String defaultLabel() {
     String host;
     try {
       host = Files.readString(Path.of("/proc/sys/kernel/hostname")).strip();

@@ -15,14 +15,16 @@ public final class LockRequest {
   final long waitMs;
   /** 0 unless the lock is a monitored job. */
   final long overdueAfterMs;
+  final boolean keepsError;
 
   private final Map<String, Object> options;
   private final Map<String, String> metadata;
 
   private LockRequest(
-      List<Resource> resources, long waitMs, long overdueAfterMs, Map<String, Object> options,
+      List<Resource> resources, long waitMs, long overdueAfterMs, boolean keepsError, Map<String, Object> options,
       Map<String, String> metadata) {
     this.overdueAfterMs = overdueAfterMs;
+    this.keepsError = keepsError;
     this.resources = resources;
     this.waitMs = waitMs;
     this.options = options;
@@ -55,7 +57,7 @@ public final class LockRequest {
     if (distinct.isEmpty()) {
       throw new IllegalArgumentException("At least one resource is required.");
     }
-    return new LockRequest(distinct, FOREVER, 0, Map.of(), Map.of());
+    return new LockRequest(distinct, FOREVER, 0, false, Map.of(), Map.of());
   }
 
   /**
@@ -66,7 +68,7 @@ public final class LockRequest {
    * @return the new request
    */
   public LockRequest waitAtMost(Duration wait) {
-    return new LockRequest(resources, Clock.toMillis(wait), overdueAfterMs, options, metadata);
+    return new LockRequest(resources, Clock.toMillis(wait), overdueAfterMs, keepsError, options, metadata);
   }
 
   /**
@@ -93,7 +95,16 @@ public final class LockRequest {
     } else if (duration.compareTo(Duration.ofSeconds(1)) < 0 || duration.compareTo(Duration.ofDays(400)) > 0) {
       throw new IllegalArgumentException("overdueAfter() must be between 1 s and 400 days.");
     }
-    return new LockRequest(resources, waitMs, Clock.toMillis(duration), options, metadata);
+    return new LockRequest(resources, waitMs, Clock.toMillis(duration), keepsError, options, metadata);
+  }
+
+  /**
+   * Stores the message of a monitored job's exception. Anyone who can read the lock can read it.
+   *
+   * @return the new request
+   */
+  public LockRequest keepError() {
+    return new LockRequest(resources, waitMs, overdueAfterMs, true, options, metadata);
   }
 
   /**
@@ -157,7 +168,7 @@ public final class LockRequest {
   public LockRequest metadata(String key, String value) {
     Map<String, String> more = new HashMap<>(metadata);
     more.put(Names.checkUnicode("metadata key", key), Names.checkUnicode("metadata value", value));
-    return new LockRequest(resources, waitMs, overdueAfterMs, options, more);
+    return new LockRequest(resources, waitMs, overdueAfterMs, keepsError, options, more);
   }
 
   /** Returns the names of the resources, separated by commas. */
@@ -190,6 +201,6 @@ public final class LockRequest {
   private LockRequest with(String field, Object value) {
     Map<String, Object> more = new HashMap<>(options);
     more.put(field, value);
-    return new LockRequest(resources, waitMs, overdueAfterMs, more, metadata);
+    return new LockRequest(resources, waitMs, overdueAfterMs, keepsError, more, metadata);
   }
 }

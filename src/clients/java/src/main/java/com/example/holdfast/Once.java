@@ -11,9 +11,17 @@ final class Once {
   /** The highest number that clients in all languages can compare. */
   private static final long NUMBER_MAX = (1L << 53) - 1;
 
-  final String note;
+  /** With a schedule, null until the attempt has started. */
+  String note;
 
   private final boolean isNumbered;
+  private Map<String, Object> schedule;
+  private Map<String, String> attemptFields = Map.of();
+
+  Once(Schedule schedule) {
+    this.schedule = schedule.startingNow();
+    isNumbered = false;
+  }
 
   Once(String key) {
     if (Names.checkUnicode("key", key).isEmpty()) {
@@ -34,13 +42,13 @@ final class Once {
   /** Returns true if the job ran. */
   <E extends Exception> boolean run(Hold hold, WorkRun run, Job<E> job) throws E, InterruptedException {
     String lock = hold.request.firstLock();
-    // Read first, so that a finished job is skipped even if no space is left for notes.
-    if (!isDueAfter(hold.notes.fetch(lock))) {
-      run.phase = WorkRun.Phase.SKIPPED;
-      return false;
+    Json started = run.attempt.start(schedule == null ? Map.of("jobKey", note) : Map.of("schedule", schedule));
+    attemptFields = run.attempt.ownFields;
+    if (schedule != null) {
+      note = started.string("jobKey");
+      hold.jobKey = note;
     }
-    Json reserved = hold.post(":reserve-note", Map.of("lock", lock, "note", note, "once", !isNumbered)).orThrow();
-    if (reserved.isTrue("done") || !isDueAfter(reserved.string("note"))) {
+    if (!(schedule == null ? reserve(hold, lock) : started.isTrue("due"))) {
       run.phase = WorkRun.Phase.SKIPPED;
       return false;
     }
@@ -63,6 +71,23 @@ final class Once {
     } finally {
       hold.guardWith(null);
     }
+  }
+
+  /** Returns true if the job is due. It has then reserved the space to record its success. */
+  private boolean reserve(Hold hold, String lock) {
+    // Read first, so that a finished job is skipped even if no space is left for notes.
+    if (!isDueAfter(hold.notes.fetch(lock))) {
+      return false;
+    }
+    Json reserved = hold.post(":reserve-note", Map.of("lock", lock, "note", note, "once", !isNumbered)).orThrow();
+    return !reserved.isTrue("done") && isDueAfter(reserved.string("note"));
+  }
+
+  /** Makes the record count as the attempt's success. */
+  private Map<String, Object> withAttempt(String field, Object value) {
+    Map<String, Object> fields = new HashMap<>(attemptFields);
+    fields.put(field, value);
+    return fields;
   }
 
   private boolean isDueAfter(String last) {
@@ -98,13 +123,13 @@ final class Once {
   /** Never lowers a recorded number. */
   private void write(Hold hold, String lock) {
     if (!isNumbered) {
-      hold.notes.write(lock, note, Map.of("once", true)).orThrow();
+      hold.notes.write(lock, note, withAttempt("once", true)).orThrow();
       return;
     }
     Response written;
     do {
       String current = hold.notes.fetch(lock);
-      written = hold.notes.write(lock, noteAfter(current), Map.of("replaces", current));
+      written = hold.notes.write(lock, noteAfter(current), withAttempt("replaces", current));
     } while (written.hasCode("note-changed"));
     written.orThrow();
   }
@@ -118,7 +143,7 @@ final class Once {
       }
       String current = found.body.string("note");
       Map<String, Object> body = new HashMap<>(Map.of("lock", lock, "note", noteAfter(current), "seen", seen));
-      body.putAll(isNumbered ? Map.of("replaces", current) : Map.of("once", true));
+      body.putAll(isNumbered ? withAttempt("replaces", current) : withAttempt("once", true));
       claim.sendAfterLapse(Request.post("/v1/claims/" + claim.id + ":note", body).session(claim.session), written -> {
         if (written.hasCode("note-conflict", "note-changed")) {
           recordLate(claim, lock, Math.max(seen, written.body.get("claim").number("revision")), then);

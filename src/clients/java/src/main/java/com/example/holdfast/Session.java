@@ -19,6 +19,8 @@ final class Session {
   final Sessions client;
   final Cluster cluster;
   final String id;
+  final String ref;
+  final long ttlMs;
   final ClusterIdCheck.Identity identity;
   /** Closes when the session ends. */
   final Scope scope;
@@ -32,7 +34,6 @@ final class Session {
   /** True if the application itself ends the session. */
   boolean isGivenUp;
 
-  private final String ref;
   private final List<Long> acks = new ArrayList<>();
   private final RenewalHistory history = new RenewalHistory();
   private volatile Lease lease;
@@ -57,6 +58,7 @@ final class Session {
     scope = client.scope.child();
     waiters = new Waiters(this);
     ref = opened.string("sessionRef");
+    ttlMs = opened.number("ttlMs");
     lease = Lease.of(sent, opened);
     renewal = opened;
     renewalSent = sent;
