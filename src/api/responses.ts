@@ -124,6 +124,14 @@ const waitsFor = {
   ...ref("Wait"),
   description: "What this holder's `owner` is waiting for in turn: the next link in the wait-for chain.",
 } as const;
+const holderLease = {
+  ...shape({
+    ttlMs: count,
+    expiresInMs: count,
+    named: { type: "boolean", description: "True for a named holder." },
+  }),
+  description: "The lease of the holder's session. Absent in lists, and for a Redis key.",
+} as const;
 const waitedMs = {
   ...count,
   description:
@@ -133,7 +141,10 @@ const ack = {
   ...count,
   description: "The claim has ended. Send this number in the `acks` of the session's next acquire.",
 } as const;
-const standby = { type: "boolean", description: "The claim is a campaign for leadership." } as const;
+const standby = {
+  type: "boolean",
+  description: "The claim is a campaign for leadership, or a job's spare host.",
+} as const;
 const host = { ...text, description: "The label of the session in which the attempt ran." } as const;
 const outcome = { type: "string", enum: jobOutcomes, description: "How the work ended." } as const;
 const cause = {
@@ -332,7 +343,14 @@ export const responseSchemas = {
       lock: text,
       state: { type: "string", enum: ["free", "held", "delayed"] },
       holders: listOf(
-        shape(holder, { token, owner: text, metadataOmitted, revoke: shape(revoke), waitsFor }),
+        shape(holder, {
+          token,
+          owner: text,
+          metadataOmitted,
+          revoke: shape(revoke),
+          waitsFor,
+          lease: holderLease,
+        }),
       ),
       queueLength: count,
       revision,
@@ -400,7 +418,7 @@ export const responseSchemas = {
       holders: listOf(
         shape(
           { ...holder, permits: count },
-          { token, slots, owner: text, metadataOmitted, revoke: shape(revoke), waitsFor },
+          { token, slots, owner: text, metadataOmitted, revoke: shape(revoke), waitsFor, lease: holderLease },
         ),
       ),
       queueLength: count,

@@ -148,7 +148,6 @@ export function rejectUnknownCommands(group: Command): void {
  * Planned commands that the docs mention. Maps each command path to the alternative that is available today.
  */
 const plannedCommands: ReadonlyMap<string, string> = new Map([
-  ["why", "`holdfast show NAME` lists a lock's holders and waiters."],
   ["graph", "`holdfast show NAME` lists a lock's holders and waiters."],
   ["freeze", "`holdfast semaphore set NAME --capacity 0` stops a semaphore from granting new permits."],
   ["unfreeze", "`holdfast semaphore set NAME --capacity N` allows new grants again."],

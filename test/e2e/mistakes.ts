@@ -125,10 +125,10 @@ const alone: readonly Mistake[] = [
   },
   {
     mistake: "a command planned for a later version",
-    args: ["why", "claim-1"],
+    args: ["graph", "claim-1"],
     code: 64,
     wrong: "is planned for a later release",
-    where: "'why'",
+    where: "'graph'",
     remedy: "`holdfast show NAME` lists a lock's holders and waiters.",
   },
   {

@@ -18,8 +18,8 @@ tests:
         exp_alerts: &overdue
           - exp_labels: { job: prod, severity: warning }
             exp_annotations:
-              summary: "prod: no backup has been taken for over a day."
-              runbook: docs/operations/backup-and-recovery.md#scheduled-backups
+              summary: "prod: no backup has been taken for over a day. Run `holdfast cluster backup holdfast.backup`."
+              runbook: docs/operations/runbooks.md#holdfastbackupoverdue
       - { alertname: HoldfastBackupOverdue, eval_time: 54h, exp_alerts: *overdue }
       - { alertname: HoldfastBackupOverdue, eval_time: 55h10m, exp_alerts: [] }
   - name: a cluster is never backed up, and is then decommissioned
@@ -44,8 +44,8 @@ tests:
         exp_alerts:
           - exp_labels: { job: prod, instance: n2, problem: disk-stalled, severity: warning }
             exp_annotations:
-              summary: "n2: the node is running but unhealthy: disk-stalled."
-              runbook: docs/operations/troubleshooting.md#unhealthy-member
+              summary: "n2: the node is running but unhealthy: disk-stalled. Run `holdfast why`."
+              runbook: docs/operations/runbooks.md#holdfastmemberunhealthy
       - { alertname: HoldfastMemberUnhealthy, eval_time: 20m, exp_alerts: [] }
   - name: a node cannot fetch an issuer's keys
     interval: 5m
@@ -59,8 +59,8 @@ tests:
         exp_alerts:
           - exp_labels: { job: prod, instance: n1, issuer: "https://issuer.test", severity: warning }
             exp_annotations:
-              summary: "n1: cannot fetch the signing keys of https://issuer.test."
-              runbook: docs/operations/workload-identity.md#failures
+              summary: "n1: cannot fetch the signing keys of https://issuer.test. Run `holdfast cluster status`."
+              runbook: docs/operations/runbooks.md#holdfastissuerfailing
   - name: a one-day certificate is not renewed
     interval: 5m
     input_series:
@@ -75,8 +75,8 @@ tests:
         exp_alerts:
           - exp_labels: { instance: n1, certificate: member, severity: warning }
             exp_annotations:
-              summary: "n1: its member certificate expires in 3h 0m 0s."
-              runbook: docs/operations/security.md#renew-certificates
+              summary: "n1: its member certificate expires in 3h 0m 0s. Run `holdfast cluster status`."
+              runbook: docs/operations/runbooks.md#holdfastcertificateends
   - name: ended claims count in full toward the memory alert, unless they are reclaimable
     interval: 5m
     input_series:
@@ -95,8 +95,8 @@ tests:
         exp_alerts:
           - exp_labels: { job: prod, severity: warning }
             exp_annotations:
-              summary: "prod: 250% of the memory budget is in use. New claims may soon be rejected."
-              runbook: docs/operations/sizing.md#when-memory-fills
+              summary: "prod: 250% of the memory budget is in use. New claims may soon be rejected. Run `holdfast why`."
+              runbook: docs/operations/runbooks.md#holdfastmemoryfills
   - name: each rejection counts once, over HTTP, over Redis and on a 0.5.0 node
     interval: 1m
     input_series:
@@ -117,8 +117,8 @@ tests:
         exp_alerts:
           - exp_labels: { job: prod, code: quota, severity: warning }
             exp_annotations:
-              summary: "prod: 7 requests per second are rejected with quota."
-              runbook: docs/reference/limits.md#signals-and-remedies
+              summary: "prod: 7 requests per second are rejected with quota. Run `holdfast why`."
+              runbook: docs/operations/runbooks.md#holdfastrefusesforlimits
       - { alertname: HoldfastRefusesForLimits, eval_time: 25m, exp_alerts: [] }
   - name: a quick retry fires no job alert, and an outage resolves none
     interval: 1m
@@ -141,8 +141,8 @@ tests:
         exp_alerts: &failing
           - exp_labels: { job: prod, lock: backup, severity: warning }
             exp_annotations:
-              summary: "prod: backup did not succeed in its last run."
-              runbook: docs/guides/scheduled-jobs.md#when-an-alert-fires
+              summary: "prod: backup did not succeed in its last run. Run `holdfast why backup`."
+              runbook: docs/operations/runbooks.md#holdfastjobfailing
       - { alertname: HoldfastJobFailing, eval_time: 25m, exp_alerts: *failing }
       - { alertname: HoldfastJobFailing, eval_time: 30m, exp_alerts: *failing }
       - { alertname: HoldfastJobFailing, eval_time: 40m, exp_alerts: [] }
@@ -151,8 +151,8 @@ tests:
         exp_alerts: &late
           - exp_labels: { job: prod, lock: backup, severity: warning }
             exp_annotations:
-              summary: "prod: backup is overdue: it has had no success for too long."
-              runbook: docs/guides/scheduled-jobs.md#when-an-alert-fires
+              summary: "prod: backup is overdue: it has had no success for too long. Run `holdfast why backup`."
+              runbook: docs/operations/runbooks.md#holdfastjoboverdue
       - { alertname: HoldfastJobOverdue, eval_time: 30m, exp_alerts: *late }
       - { alertname: HoldfastJobOverdue, eval_time: 40m, exp_alerts: [] }
   - name: one wrong clock neither silences nor fires the overdue alert

@@ -12,8 +12,8 @@ groups:
         for: 30s
         labels: { severity: critical }
         annotations:
-          summary: "{{ $labels.job }}: no leader. Locks cannot be granted or renewed."
-          runbook: docs/operations/troubleshooting.md#no-leader
+          summary: "{{ $labels.job }}: no leader. Locks cannot be granted or renewed. Run `holdfast why`."
+          runbook: docs/operations/runbooks.md#holdfastnobodyserves
       - alert: HoldfastCertificateEnds
         expr: >-
           holdfast_tls_expiry_timestamp_seconds - time() < 21 * 86400
@@ -21,71 +21,71 @@ groups:
           > (holdfast_tls_expiry_timestamp_seconds - holdfast_tls_start_timestamp_seconds) / 6
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }}: its {{ $labels.certificate }} certificate expires in {{ $value | humanizeDuration }}."
-          runbook: docs/operations/security.md#renew-certificates
+          summary: "{{ $labels.instance }}: its {{ $labels.certificate }} certificate expires in {{ $value | humanizeDuration }}. Run `holdfast cluster status`."
+          runbook: docs/operations/runbooks.md#holdfastcertificateends
       - alert: HoldfastMemberUnreachable
         expr: max by (job, member) (holdfast_raft_peer_up) == 0
         for: 2m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.job }}: {{ $labels.member }} is unreachable. Fault tolerance is reduced."
-          runbook: docs/operations/troubleshooting.md#node-failure-and-failover
+          summary: "{{ $labels.job }}: {{ $labels.member }} is unreachable. Fault tolerance is reduced. Run `holdfast why`."
+          runbook: docs/operations/runbooks.md#holdfastmemberunreachable
       - alert: HoldfastMemberUnhealthy
         expr: holdfast_member_problem == 1
         for: 2m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }}: the node is running but unhealthy: {{ $labels.problem }}."
-          runbook: docs/operations/troubleshooting.md#unhealthy-member
+          summary: "{{ $labels.instance }}: the node is running but unhealthy: {{ $labels.problem }}. Run `holdfast why`."
+          runbook: docs/operations/runbooks.md#holdfastmemberunhealthy
       - alert: HoldfastIssuerFailing
         expr: holdfast_issuer_up == 0
         for: 15m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }}: cannot fetch the signing keys of {{ $labels.issuer }}."
-          runbook: docs/operations/workload-identity.md#failures
+          summary: "{{ $labels.instance }}: cannot fetch the signing keys of {{ $labels.issuer }}. Run `holdfast cluster status`."
+          runbook: docs/operations/runbooks.md#holdfastissuerfailing
       - alert: HoldfastMembersDisagree
         expr: sum by (job) (increase(holdfast_state_disagreements_total[1h])) > 0
         labels: { severity: critical }
         annotations:
-          summary: "{{ $labels.job }}: members computed different states from the same log."
-          runbook: docs/operations/troubleshooting.md#state-divergence
+          summary: "{{ $labels.job }}: members computed different states from the same log. Run `holdfast cluster status`."
+          runbook: docs/operations/runbooks.md#holdfastmembersdisagree
       - alert: HoldfastManyElections
         # A rolling restart causes up to one per node.
         expr: sum by (job) (increase(holdfast_raft_role_changes_total{role="leader"}[15m])) > 5
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.job }}: leadership changed {{ $value | humanize }} times in 15 minutes."
-          runbook: docs/operations/monitoring.md#useful-queries
+          summary: "{{ $labels.job }}: leadership changed {{ $value | humanize }} times in 15 minutes. Run `holdfast top`."
+          runbook: docs/operations/runbooks.md#holdfastmanyelections
       - alert: HoldfastSlowDisk
         # The default election timeout is 750 ms; heartbeats do not wait for a write, but responses do.
         expr: histogram_quantile(0.99, sum by (job, instance, le) (rate(holdfast_storage_write_seconds_bucket[5m]))) > 0.2
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }}: p99 write latency, including fsync, is {{ $value | humanizeDuration }}."
-          runbook: docs/operations/sizing.md#sizing
+          summary: "{{ $labels.instance }}: p99 write latency, including fsync, is {{ $value | humanizeDuration }}. Run `holdfast top`."
+          runbook: docs/operations/runbooks.md#holdfastslowdisk
       - alert: HoldfastFollowerLags
         expr: max by (job, member) (holdfast_raft_peer_lag_entries) > 20000
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.job }}: {{ $labels.member }} is {{ $value | humanize }} entries behind."
-          runbook: docs/operations/troubleshooting.md#node-failure-and-failover
+          summary: "{{ $labels.job }}: {{ $labels.member }} is {{ $value | humanize }} entries behind. Run `holdfast cluster status`."
+          runbook: docs/operations/runbooks.md#holdfastfollowerlags
       - alert: HoldfastLogGrows
         # Half the default node.logBytes. Snapshots normally keep the log far smaller.
         expr: holdfast_raft_log_bytes > 512 * 1024 * 1024
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }}: the Raft log is {{ $value | humanize1024 }}B. At node.logBytes new claims are rejected."
-          runbook: docs/operations/sizing.md#snapshots-and-log-size
+          summary: "{{ $labels.instance }}: the Raft log is {{ $value | humanize1024 }}B. At node.logBytes new claims are rejected. Run `holdfast why`."
+          runbook: docs/operations/runbooks.md#holdfastloggrows
       - alert: HoldfastSnapshotsFail
         expr: sum by (job, instance) (increase(holdfast_snapshots_total{result="dropped"}[1h])) > 2
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }}: snapshots keep failing. See snapshot-dropped in its log."
-          runbook: docs/operations/sizing.md#snapshots-and-log-size
+          summary: "{{ $labels.instance }}: snapshots keep failing. See snapshot-dropped in its log. Run `holdfast why`."
+          runbook: docs/operations/runbooks.md#holdfastsnapshotsfail
       - alert: HoldfastBackupOverdue
         # For daily backups. A restart resets the gauge to 0, hence the range. The last term excludes decommissioned clusters.
         expr: >-
@@ -94,21 +94,21 @@ groups:
         for: 1h
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.job }}: no backup has been taken for over a day."
-          runbook: docs/operations/backup-and-recovery.md#scheduled-backups
+          summary: "{{ $labels.job }}: no backup has been taken for over a day. Run `holdfast cluster backup holdfast.backup`."
+          runbook: docs/operations/runbooks.md#holdfastbackupoverdue
       - alert: HoldfastProcessStalls
         expr: sum by (job, instance) (increase(holdfast_late_ticks_total[10m])) > 5
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }}: the process stalls repeatedly. Check for CPU contention or low memory."
-          runbook: docs/operations/troubleshooting.md#node-failure-and-failover
+          summary: "{{ $labels.instance }}: the process stalls repeatedly. Check for CPU contention or low memory. Run `holdfast top`."
+          runbook: docs/operations/runbooks.md#holdfastprocessstalls
       - alert: HoldfastConnectionsFull
         expr: holdfast_client_connections > 0.9 * holdfast_client_connections_max
         for: 1m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }}: {{ $value | humanize }} clients are connected. At node.connections new ones are rejected."
-          runbook: docs/operations/sizing.md#sizing
+          summary: "{{ $labels.instance }}: {{ $value | humanize }} clients are connected. At node.connections new ones are rejected. Run `holdfast session ls`."
+          runbook: docs/operations/runbooks.md#holdfastconnectionsfull
       - alert: HoldfastMemoryFills
         # An access token can be rejected from 90% on. There is no delay, because a leak can be fast.
         # Unlike holdfast_state_used_bytes, the sum counts ended claims, ended sessions and notes in full.
@@ -120,8 +120,8 @@ groups:
           or max by (job) (holdfast_metadata_characters / holdfast_metadata_characters_max) > 0.75
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.job }}: {{ $value | humanizePercentage }} of the memory budget is in use. New claims may soon be rejected."
-          runbook: docs/operations/sizing.md#when-memory-fills
+          summary: "{{ $labels.job }}: {{ $value | humanizePercentage }} of the memory budget is in use. New claims may soon be rejected. Run `holdfast why`."
+          runbook: docs/operations/runbooks.md#holdfastmemoryfills
       - alert: HoldfastRefusesForLimits
         # Nodes older than 0.6.0 have only the second metric, which omits Redis rejections.
         expr: >-
@@ -132,23 +132,23 @@ groups:
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.job }}: {{ $value | humanize }} requests per second are rejected with {{ $labels.code }}."
-          runbook: docs/reference/limits.md#signals-and-remedies
+          summary: "{{ $labels.job }}: {{ $value | humanize }} requests per second are rejected with {{ $labels.code }}. Run `holdfast why`."
+          runbook: docs/operations/runbooks.md#holdfastrefusesforlimits
       - alert: HoldfastSessionsExpire
         # Tune this to your workload. Clients that shut down cleanly close their sessions.
         expr: max by (job) (increase(holdfast_sessions_ended_total{reason="expired"}[10m])) > 50
         labels: { severity: info }
         annotations:
-          summary: "{{ $labels.job }}: {{ $value | humanize }} sessions expired in ten minutes: clients are crashing or failing to renew."
-          runbook: docs/operations/troubleshooting.md#client-failure
+          summary: "{{ $labels.job }}: {{ $value | humanize }} sessions expired in ten minutes: clients are crashing or failing to renew. Run `holdfast history --failed --since 15m`."
+          runbook: docs/operations/runbooks.md#holdfastsessionsexpire
       - alert: HoldfastWaitsLong
         # Set this above your longest critical section.
         expr: max by (job) (holdfast_longest_wait_seconds) > 900
         for: 1m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.job }}: a claim has waited for {{ $value | humanizeDuration }}. The holder may be stuck."
-          runbook: docs/operations/troubleshooting.md#stuck-lock
+          summary: "{{ $labels.job }}: a claim has waited for {{ $value | humanizeDuration }}. The holder may be stuck. Run `holdfast why`."
+          runbook: docs/operations/runbooks.md#holdfastwaitslong
       - alert: HoldfastJobFailing
         # Nodes without a leader may be outdated. The second term covers jobs whose names Prometheus may not read.
         # The last term keeps a firing alert through an outage, until a node has had a leader for a minute.
@@ -164,8 +164,8 @@ groups:
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: '{{ $labels.job }}: {{ or $labels.lock "a job" }} did not succeed in its last run.'
-          runbook: docs/guides/scheduled-jobs.md#when-an-alert-fires
+          summary: '{{ $labels.job }}: {{ or $labels.lock "a job" }} did not succeed in its last run. Run `holdfast why{{ if match "^[0-9A-Za-z][0-9A-Za-z_./-]*$" $labels.lock }} {{ $labels.lock }}{{ end }}`.'
+          runbook: docs/operations/runbooks.md#holdfastjobfailing
       - alert: HoldfastJobOverdue
         # The median outvotes a node that is outdated or has a wrong clock. The other terms are as above.
         expr: >-
@@ -179,5 +179,5 @@ groups:
         for: 1m
         labels: { severity: warning }
         annotations:
-          summary: '{{ $labels.job }}: {{ or $labels.lock "a job" }} is overdue: it has had no success for too long.'
-          runbook: docs/guides/scheduled-jobs.md#when-an-alert-fires
+          summary: '{{ $labels.job }}: {{ or $labels.lock "a job" }} is overdue: it has had no success for too long. Run `holdfast why{{ if match "^[0-9A-Za-z][0-9A-Za-z_./-]*$" $labels.lock }} {{ $labels.lock }}{{ end }}`.'
+          runbook: docs/operations/runbooks.md#holdfastjoboverdue

@@ -3,10 +3,12 @@
  * prints example commands, and reports node events. A node that dies is reported, and restarted only at the
  * user's request.
  */
+
 import { randomBytes } from "node:crypto";
 import { join } from "node:path";
 import { localEndpoints } from "../../api/endpoints.ts";
 import type { Invocation } from "../declare.ts";
+import type { startDemo } from "../dev/demo.ts";
 import {
   type DevDirectory,
   type DevDirectoryOptions,
@@ -26,13 +28,17 @@ const idlePollIntervalMs = 1_000;
 /** The command prints a notice after this long without a leader. */
 const noLeaderNoticeMs = 15_000;
 
-export async function dev({ options, output }: Invocation<DevDirectoryOptions>): Promise<number> {
+export async function dev({
+  options,
+  output,
+}: Invocation<DevDirectoryOptions & { readonly demo?: boolean }>): Promise<number> {
   const directory = await prepareDevDirectory(options);
   const { tls } = directory;
   // Credentials for the requests that this command sends to its nodes.
   if (tls !== undefined)
     exportCredentialFiles({ ca: join(tls, "ca.crt"), tokenFile: join(tls, "admin.token") });
-  return new DevCluster(directory, output).run();
+  const demo = options.demo === true ? (await import("../dev/demo.ts")).startDemo : undefined;
+  return new DevCluster(directory, output, demo).run();
 }
 
 /** The leader with the highest term known to any node. */
@@ -53,8 +59,11 @@ class DevCluster {
   #end: (exitCode: number) => void = () => {};
   #timer: NodeJS.Timeout | undefined;
   readonly #parent = process.ppid;
+  readonly #startDemo: typeof startDemo | undefined;
+  #stopDemo: ReturnType<typeof startDemo> | undefined;
 
-  constructor(directory: DevDirectory, output: Output) {
+  constructor(directory: DevDirectory, output: Output, demo: typeof startDemo | undefined) {
+    this.#startDemo = demo;
     this.#directory = directory;
     this.#output = output;
   }
@@ -77,6 +86,7 @@ class DevCluster {
     this.#isStopping = true;
     restoreTerminal();
     clearTimeout(this.#timer);
+    await this.#stopDemo?.();
     await Promise.all([...this.#processes.values()].map((running) => running.stop()));
     this.#output.note("stopped", "all nodes stopped");
     return code;
@@ -156,6 +166,7 @@ class DevCluster {
       data: node.dataPath,
     }));
     const endpoints = nodes.map(({ http }) => http);
+    this.#stopDemo = this.#startDemo?.(endpoints);
     const [head = "", ...lines] = columns(
       nodes.map(({ id: node, role, http, pid, data }) => ({ node, role, http, pid, data })),
     );
@@ -166,6 +177,9 @@ class DevCluster {
         ...lines,
         "",
         `Status page: ${endpoints[0]}/`,
+        ...(this.#stopDemo
+          ? ["The demo is running. To see why one of its jobs fails, open that page or run `holdfast why`."]
+          : []),
         "",
         ...nextCommands(endpoints, this.#directory.tls),
         "",

@@ -17,11 +17,11 @@ export async function list({
   output,
 }: Online<{ readonly check?: boolean }>): Promise<number> {
   const { check = false } = options;
-  const all = await fetchJobs(connect(options), toNfc(prefix));
+  const { items: all } = await fetchJobs(connect(options), toNfc(prefix));
   const items = check ? all.filter(({ state }) => state === "overdue" || state === "failing") : all;
   if (output.format === "json") output.line({ items }, "");
   else if (output.format === "ndjson") for (const item of items) output.line(item, "");
-  else if (items.length > 0) output.line({}, table(items.map(rowOf)));
+  else if (items.length > 0) output.line({}, table(rowsOf(items)));
   // A check that finds nothing to check has a wrong prefix or token, and must not pass.
   if (all.length === 0 && (check || output.format === "text"))
     output.note(
@@ -31,19 +31,47 @@ export async function list({
   return check && (items.length > 0 || all.length === 0) ? exitCodes.failed : exitCodes.ok;
 }
 
-async function fetchJobs(client: HttpClient, prefix: string): Promise<readonly JobView[]> {
+async function fetchJobs(client: HttpClient, prefix: string): Promise<Pick<JobsView, "items" | "at">> {
   // A job that changes its state between two pages can be listed twice.
   const jobs = new Map<string, JobView>();
   let cursor: string | undefined;
-  do {
+  for (;;) {
     const query = new URLSearchParams({ prefix, limit: "1000", ...(cursor !== undefined && { cursor }) });
     const page = bodyOf<JobsView>(
       await client.request({ method: "GET", path: `/v1/jobs?${query.toString()}` }),
     );
     for (const job of page.items) jobs.set(job.name, job);
     cursor = page.cursor;
-  } while (cursor !== undefined);
-  return [...jobs.values()];
+    if (cursor === undefined) return { items: [...jobs.values()], at: page.at };
+  }
+}
+
+/** Returns no job if the lock is not monitored, or if the cluster is too old to monitor any. */
+export async function fetchJob(
+  client: HttpClient,
+  name: string,
+): Promise<{ readonly job?: JobView | undefined; readonly at?: string }> {
+  try {
+    const { items, at } = await fetchJobs(client, name);
+    return { job: items.find((job) => job.name === name), at };
+  } catch (error) {
+    if (error instanceof CliError && error.failure.code === "not-found") return {};
+    throw error;
+  }
+}
+
+/** For scripts, a row has the last column only if its state hides a running attempt. */
+function rowsOf(jobs: readonly JobView[]): readonly TableRow[] {
+  const hasColumn = process.stdout.isTTY && jobs.some(({ runningSince }) => runningSince !== undefined);
+  return jobs.map((job) => {
+    const { state, runningSince, running, failures } = job;
+    if (!hasColumn && (runningSince === undefined || state === "running")) return rowOf(job);
+    const host = running?.[0]?.host;
+    const attempt =
+      runningSince &&
+      `${failures > 0 ? "retry " : ""}running${host ? ` on ${host}` : ""} since ${formatTime(runningSince)}`;
+    return { ...rowOf(job), attempt };
+  });
 }
 
 function rowOf({ name, state, lastSuccessAt, failures, runs: [last] }: JobView): TableRow {

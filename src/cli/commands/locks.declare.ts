@@ -215,6 +215,19 @@ export const lockCommands: CommandTable = {
     },
     load: async () => (await import("./resources.ts")).listLocks,
   },
+  "why [name]": {
+    summary: "explain a job, lock or semaphore, or list what needs attention",
+    details: [
+      "Prints the state, its cause and the next step. Without a name, lists failing and overdue jobs, waits and delays of over a",
+      "minute, unhealthy members, and limits that are over 75% used. It exits with 0 whatever it finds.",
+    ],
+    operands: { name: "the name of a job, lock or semaphore" },
+    examples: {
+      "holdfast why": "start here when an alert fires",
+      "holdfast why cron/backup": "see why a job is failing",
+    },
+    load: async () => (await import("./why.ts")).why,
+  },
   "show <name>": {
     summary: "show a lock's holders, waiters and recent history",
     operands: { name: "lock name" },

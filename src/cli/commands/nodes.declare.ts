@@ -29,6 +29,7 @@ export const nodeCommands: CommandTable = {
       ],
       "--secure":
         "enable TLS and create an admin token, as in production; later runs on the same data keep TLS",
+      "--demo": "also run a few workers and jobs, one of which fails",
       "--fresh": "delete the data of earlier `dev` runs first",
     },
     examples: {

@@ -8,6 +8,7 @@ import type { ChangesView, CheckView, ListView, LockView, SemaphoreView } from "
 import { printable } from "../../base/printable.ts";
 import { orderedChanges } from "../../clients/typescript/protocol/index.ts";
 import { viewOf } from "../../clients/typescript/values/index.ts";
+import { explainJob } from "../../server/frontend/page/explain-job.ts";
 import { mustSucceed } from "../api-failure.ts";
 import type { Online } from "../declare.ts";
 import { exitCodes } from "../exit-codes.ts";
@@ -24,6 +25,8 @@ import {
 } from "../messages.ts";
 import { lockNameOf } from "../operands.ts";
 import { columns, properties, type TableRow, table } from "../output.ts";
+import { formatTime } from "../times.ts";
+import { fetchJob } from "./jobs.ts";
 
 export function lockPath(operand: string | undefined): string {
   return `/v1/locks/${encodeLockName(lockNameOf(operand))}`;
@@ -53,7 +56,9 @@ export async function showLock({ operands, options, output }: Online): Promise<v
   const left = { note: note && formatNoteLine(note), "written at": noteAt };
   const fields = { lock, state, mode, ...opening, waiting: queueLength, ...left, revision };
   const summary = `${printable(lock)} is ${formatLockState(response.body, ",\n  ")}`;
-  const last = await lastChanges(client, lock, output);
+  const last = (
+    await Promise.all([lastChanges(client, lock, output), jobSection(client, lock, output)])
+  ).flat();
   output.data(response, [summary, "", properties(fields), ...claimants(response.body), ...last].join("\n"));
 }
 
@@ -73,6 +78,19 @@ export async function showSemaphore({ operands, options, output }: Online): Prom
   };
   const last = await lastChanges(client, semaphore, output);
   output.data(response, [properties(fields), ...claimants(response.body), ...last].join("\n"));
+}
+
+/** Comes last, so that the lines which scripts read stay where they are. */
+async function jobSection(
+  client: HttpClient,
+  name: string,
+  { format }: Online["output"],
+): Promise<readonly string[]> {
+  // An overloaded node may reject the list, which must not hide the lock.
+  const found = format === "text" ? await fetchJob(client, name).catch(() => undefined) : undefined;
+  if (found?.job === undefined) return [];
+  const { summary, details } = explainJob(found.job, { nowMs: Date.parse(found.at ?? ""), formatTime });
+  return ["", "job", ...[summary, ...details].map((line) => `  ${printable(line)}`)];
 }
 
 const changesShown = 5;

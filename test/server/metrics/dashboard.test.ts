@@ -149,6 +149,8 @@ describe("docs/deploy/monitoring/alerts.yaml", () => {
       const [path = "", anchor = ""] = annotations.runbook.split("#");
       expect(existsSync(new URL(path, root)), path).toBe(true);
       expect(anchorsOf(readFile(path))).toContain(anchor);
+      const [, command] = /Run `(holdfast [^`{]+)/.exec(annotations.summary) ?? [];
+      expect(readFile(path)).toContain(`## ${alert}\n\nRun \`${command}`);
     });
   }
 

@@ -10,7 +10,14 @@ import type {
 import { barrierBlock, freePermits } from "../../../../core/locks/barriers.ts";
 import { visibleNote } from "../../../../core/locks/note-store.ts";
 import { firstBlockedWaiter } from "../../../../core/locks/oldest.ts";
-import type { Barrier, Claim, Lock, Resource, Semaphore } from "../../../../core/locks/records.ts";
+import {
+  type Barrier,
+  type Claim,
+  keysSessionId,
+  type Lock,
+  type Resource,
+  type Semaphore,
+} from "../../../../core/locks/records.ts";
 import { claimedPartOf } from "../../../../core/locks/resources.ts";
 import type { View } from "../../../node/contract.ts";
 import { ResponseBudget } from "../load-shedding/response-budget.ts";
@@ -82,8 +89,10 @@ export function lockView(lock: Lock, view: View, budget: ResponseBudget): LockVi
     mode: claimedPartOf(claim, lock)?.mode === "shared" ? ("shared" as const) : ("exclusive" as const),
   }));
   const isDelayed = lockStateOf(lock, view.clusterTimeMs) === "delayed";
+  const summary = lockSummary(lock, view, budget);
   return {
-    ...lockSummary(lock, view, budget),
+    ...summary,
+    holders: withLeases(summary.holders, view),
     queue,
     ...(isDelayed ? delayedBy(lock, view) : undefined),
     ...handBacksOf(lock, view),
@@ -119,7 +128,21 @@ export function semaphoreView(semaphore: Semaphore, view: View, budget: Response
       permits: claimed?.mode === "permits" ? claimed.permits : 0,
     };
   });
-  return { ...semaphoreSummary(semaphore, view, budget), queue, ...handBacksOf(semaphore, view) };
+  const summary = semaphoreSummary(semaphore, view, budget);
+  return { ...summary, holders: withLeases(summary.holders, view), queue, ...handBacksOf(semaphore, view) };
+}
+
+/** Shows whether a holder is alive, even to a caller that may not read sessions. */
+function withLeases<Holder extends HolderView>(
+  holders: readonly Holder[],
+  { state, clusterTimeMs }: View,
+): readonly Holder[] {
+  return holders.map((holder) => {
+    const session = state.sessionsByRef.get(holder.sessionRef);
+    if (session === undefined || session.id === keysSessionId) return holder;
+    const { ttlMs, expiresAt, isOneHolder: named } = session;
+    return { ...holder, lease: { ttlMs, expiresInMs: Math.max(0, expiresAt - clusterTimeMs), named } };
+  });
 }
 
 function handBacksOf(resource: Resource, view: View): Pick<LockView, "handBacks"> {

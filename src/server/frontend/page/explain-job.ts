@@ -1,0 +1,145 @@
+/** Explains a monitored job: what failed, where and when, whether a retry is running, and when it is due. Pure. */
+import type { JobRunView, JobView } from "../../../api/types.ts";
+import { type Explanation, type ExplanationClock, type NextStep, operandOf, those } from "./explanation.ts";
+import { duration, listed, number } from "./format.ts";
+
+/** `isLockBusy` means that the lock is unavailable, which may be why no attempt has started. */
+export function explainJob(job: JobView, clock: ExplanationClock, isLockBusy = false): Explanation {
+  const { name, failures, runs } = job;
+  // No write marks the moment at which a job becomes overdue, so the view may be older than that.
+  const state = clock.nowMs > Date.parse(job.overdueAt) ? "overdue" : job.state;
+  const failure = failures > 0 ? runs.find(({ outcome }) => outcome !== "succeeded") : undefined;
+  const problem = problemOf(job, state, clock);
+  const cause =
+    problem === "failed" && failure !== undefined ? `an attempt ${endOf(failure)}` : causes[problem];
+  return {
+    kind: "job",
+    name,
+    state,
+    level: problem === "none" ? "ok" : "error",
+    summary: `${name} is ${state}${cause && `: ${cause}`}.`,
+    details: those(
+      failure && describeFailure(failure, clock),
+      failures > 1 && `${number(failures)} attempts in a row have not succeeded.`,
+      describeRunning(job, clock) ?? (failures > 0 && "No retry is running."),
+      describeSuccess(job, clock),
+      describeDeadline(job, clock),
+    ),
+    stderr: failure?.error,
+    steps: stepsFor(job, problem, isLockBusy),
+  };
+}
+
+const causes = {
+  none: "",
+  failed: "an attempt did not succeed",
+  unfinished: "its attempt has not finished",
+  unstarted: "no attempt has started since it became due",
+  clock: "its record has a time in the future",
+} as const;
+
+type JobProblem = keyof typeof causes;
+
+function problemOf(job: JobView, state: JobView["state"], { nowMs }: ExplanationClock): JobProblem {
+  if (state !== "overdue") return state === "failing" ? "failed" : "none";
+  if (nowMs < Date.parse(job.overdueAt) - 1_000) return "clock";
+  if (job.runningSince !== undefined) return "unfinished";
+  return job.failures > 0 ? "failed" : "unstarted";
+}
+
+const terminations: Readonly<Record<string, string>> = {
+  "max-hold": "at its maximum hold time",
+  revoked: "by an operator's revoke",
+  signal: "by a signal",
+  shutdown: "by a shutdown",
+};
+
+const exitCodes: Readonly<Record<number, string>> = { 126: " (not executable)", 127: " (command not found)" };
+
+/** Completes a sentence about a run. */
+export function endOf({ outcome, cause = "", exitCode }: JobRunView): string {
+  if (outcome === "lost") return "was lost before it reported";
+  if (outcome === "terminated") return `was terminated ${terminations[cause] ?? ""}`.trimEnd();
+  return outcome === "failed" && exitCode
+    ? `failed with exit code ${exitCode}${exitCodes[exitCode] ?? ""}`
+    : outcome;
+}
+
+function describeFailure(run: JobRunView, { formatTime }: ExplanationClock): string {
+  const { host, jobKey, startedAt, durationMs, outcome, manual } = run;
+  const which = `${manual ? "A manual run" : "The attempt"}${jobKey === undefined ? "" : ` for ${jobKey}`}`;
+  const why =
+    outcome === "lost" ? " Its process or host has probably died, or could not reach the cluster." : "";
+  return `${which} started${host ? ` on ${host}` : ""} at ${formatTime(startedAt)}. After ${duration(durationMs)}, it ${endOf(run)}.${why}`;
+}
+
+function describeRunning(
+  { runningSince, running = [], failures }: JobView,
+  { nowMs }: ExplanationClock,
+): string | undefined {
+  if (runningSince === undefined) return undefined;
+  const hosts = [...new Set(running.map(({ host }) => host).filter(Boolean))];
+  const where = hosts.length === 0 ? "" : ` on ${listed(hosts)}`;
+  return `${failures > 0 ? "A retry" : "An attempt"} has been running${where} for ${duration(nowMs - Date.parse(runningSince))}.`;
+}
+
+function describeSuccess({ lastSuccessAt, runs }: JobView, { formatTime }: ExplanationClock): string {
+  if (lastSuccessAt === undefined) return "The job has never succeeded.";
+  const { host, manual } = runs.find(({ outcome }) => outcome === "succeeded") ?? {};
+  return `The last success was${manual ? " a manual run" : ""}${host ? ` on ${host}` : ""} at ${formatTime(lastSuccessAt)}.`;
+}
+
+function describeDeadline({ schedule, overdueAt }: JobView, { nowMs, formatTime }: ExplanationClock): string {
+  const lateMs = nowMs - Date.parse(overdueAt);
+  const deadline =
+    lateMs > 0
+      ? `has been overdue for ${duration(lateMs)}`
+      : `is overdue unless it succeeds by ${formatTime(overdueAt)}`;
+  if (schedule === undefined) return `The job ${deadline}.`;
+  const { expression, timeZone, dueAt } = schedule;
+  return `The job ${nowMs > Date.parse(dueAt) ? "was" : "is next"} due at ${formatTime(dueAt)} ('${expression}' in ${timeZone}), and ${deadline}.`;
+}
+
+function stepsFor(
+  { name, schedule, runningSince, runs }: JobView,
+  problem: JobProblem,
+  isLockBusy: boolean,
+): readonly NextStep[] {
+  // After a failed rerun, an ordinary run would be skipped.
+  const isDone =
+    schedule?.doneKey !== undefined && runs[0]?.jobKey === schedule.doneKey && problem === "failed";
+  const rerun = `start the job's command again${isDone ? ", with --rerun" : ""}. The alert clears when it succeeds.`;
+  switch (problem) {
+    case "none":
+      return [];
+    case "clock":
+      return [{ text: `Correct the members' clocks, then ${rerun}`, command: "holdfast cluster status" }];
+    case "unfinished":
+      return [
+        {
+          text: "Check on its host whether the attempt is making progress. If it only needs longer, extend the job's deadline.",
+        },
+      ];
+    case "failed":
+      return [
+        {
+          text:
+            runningSince === undefined
+              ? `Fix the cause, then ${rerun}`
+              : "Wait for the retry. The alert clears when it succeeds.",
+        },
+      ];
+    case "unstarted":
+      return [
+        {
+          text: isLockBusy
+            ? `The job cannot start until its lock is free. If no run is waiting by then, ${rerun}`
+            : `Check that the scheduler is running on the job's hosts, and read its log or mail for errors. Then ${rerun}`,
+        },
+        {
+          text: "If the job is retired, stop monitoring it.",
+          command: `holdfast jobs rm ${operandOf(name)}`,
+        },
+      ];
+  }
+}

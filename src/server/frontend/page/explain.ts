@@ -1,0 +1,166 @@
+/** Explains one name, and lists what needs attention. `holdfast why` and the status page share both. Pure. */
+import type { ClusterView, JobsView, JobView } from "../../../api/types.ts";
+import { explainJob } from "./explain-job.ts";
+import { explainLock } from "./explain-lock.ts";
+import { type Explanation, type ExplanationClock, type NextStep, operandOf, those } from "./explanation.ts";
+import { counted, listed, number } from "./format.ts";
+import { healthOf } from "./health.ts";
+import type { NamedView } from "./model.ts";
+
+export interface NameFacts {
+  readonly item: NamedView;
+  /** Undefined unless the lock is a monitored job. */
+  readonly job?: JobView | undefined;
+}
+
+export interface AttentionFacts {
+  readonly cluster: ClusterView;
+  /** The first page, which starts with the overdue and failing jobs. */
+  readonly jobs?: JobsView | undefined;
+  /** The names with the longest waits and delays. */
+  readonly names: readonly NamedView[];
+  /** Sentences that say what was not checked. */
+  readonly omitted: readonly string[];
+}
+
+export interface Attention {
+  /** Errors come first. */
+  readonly items: readonly Explanation[];
+  readonly omitted: readonly string[];
+}
+
+export function explainName({ item, job }: NameFacts, clock: ExplanationClock): Explanation {
+  const lock = explainLock(item, clock, job?.state === "overdue");
+  if (job === undefined) return lock;
+  const own = explainJob(job, clock, lock.state !== "free");
+  if (lock.state === "free") return own;
+  return {
+    ...own,
+    level: own.level === "ok" ? lock.level : own.level,
+    details: [...own.details, lock.summary, ...lock.details],
+    steps: [...own.steps, ...lock.steps],
+  };
+}
+
+export function attentionOf(
+  { cluster, jobs, names, omitted }: AttentionFacts,
+  clock: ExplanationClock,
+): Attention {
+  const all = [
+    explainCluster(cluster),
+    ...explainLimits(cluster),
+    ...(jobs?.items ?? []).map((job) => explainJob(job, clock)),
+    ...names.map((item) => explainLock(item, clock)),
+  ];
+  const unlisted = jobs === undefined ? 0 : jobs.counts.overdue + jobs.counts.failing - jobs.items.length;
+  return {
+    items: ["error", "warning"].flatMap((wanted) => all.filter(({ level }) => level === wanted)),
+    omitted: those(
+      ...omitted,
+      unlisted > 0 && `${counted(unlisted, "more job is", "more jobs are")} overdue or failing.`,
+    ),
+  };
+}
+
+const levels = {
+  good: ["ok", "healthy"],
+  weak: ["warning", "degraded"],
+  bad: ["error", "unavailable"],
+} as const;
+
+function explainCluster(cluster: ClusterView): Explanation {
+  const health = healthOf(cluster);
+  const [level, state] = levels[health.level];
+  return {
+    kind: "cluster",
+    name: cluster.name ?? "",
+    state,
+    level,
+    summary: health.title,
+    details: health.advice,
+    steps: [],
+  };
+}
+
+/** The same threshold as that of `HoldfastMemoryFills`. */
+const nearlyFull = 0.75;
+
+function explainLimits({ counts, settings = {}, memory }: ClusterView): readonly Explanation[] {
+  const stateBytes = Object.entries(memory?.kinds ?? {}).reduce(
+    (sum, [kind, bytes]) => sum + (kind === "reclaimable" ? 0 : bytes),
+    0,
+  );
+  const largest = (memory?.consumers ?? []).map(
+    ({ name, bytes }) => `${name} (${number(Math.ceil(bytes / 1_024))} KiB)`,
+  );
+  const details = those(largest.length > 0 && `The largest consumers, by access token: ${listed(largest)}.`);
+  const leak = leakStep(memory?.consumers[0]?.name);
+  const more = { text: "If the use is legitimate, give every node more memory." };
+  const notes = { text: "Remove the notes that are no longer needed.", command: "holdfast notes ls" };
+  const ofSetting = (name: string, used: number) => {
+    const raise = {
+      text: "If the use is legitimate, raise the limit.",
+      command: `holdfast cluster settings set ${name} ${2 * (settings[name] ?? 0)}`,
+    };
+    return {
+      name,
+      title: `The limit of ${number(settings[name] ?? 0)} ${name}`,
+      used,
+      max: settings[name],
+      steps: [leak, raise],
+    };
+  };
+  return [
+    {
+      name: "memory",
+      title: "The memory budget",
+      used: stateBytes,
+      max: memory?.usedBytesMax,
+      steps: [leak, more],
+    },
+    {
+      name: "metadata",
+      title: "The budget for labels and metadata",
+      used: memory?.textLength,
+      max: memory?.textLengthMax,
+      steps: [leak, more],
+    },
+    {
+      name: "notes",
+      title: "The budget for notes",
+      used: counts.noteBytes,
+      max: counts.noteBytesMax,
+      steps: [notes, more],
+    },
+    ofSetting("sessions", counts.sessions),
+    ofSetting("claims", counts.claimsHeld + counts.claimsWaiting + (counts.notes ?? 0)),
+    ofSetting("semaphores", counts.semaphores),
+  ].flatMap(({ name, title, used = 0, max = 0, steps }): readonly Explanation[] => {
+    if (max === 0 || used <= nearlyFull * max) return [];
+    const summary = `${title} is ${Math.floor((100 * used) / max)}% used. When it is full, new work is rejected.`;
+    return [
+      {
+        kind: "limit",
+        name,
+        state: used < max ? "filling" : "full",
+        level: used < max ? "warning" : "error",
+        summary,
+        details,
+        steps,
+      },
+    ];
+  });
+}
+
+/** The consumers that are not access tokens have names in parentheses. */
+function leakStep(largest = "(no-token)"): NextStep {
+  return largest.startsWith("(")
+    ? {
+        text: "If this is a leak, find the client and stop it.",
+        command: largest === "(redis)" ? "holdfast ls" : "holdfast session ls",
+      }
+    : {
+        text: `If ${largest} leaks, stop its clients. They may be alive, so killing their sessions interrupts all of their work. The memory is freed when their leases have expired.`,
+        command: `holdfast session kill --of-token ${operandOf(largest)} --reason leak`,
+      };
+}
