@@ -9,8 +9,8 @@ export function twoDigits(value: number): string {
 }
 
 /** Formats a timestamp with its zone, in a form that `parseTime` accepts: `2027-01-31 02:30:00 +01:00`. */
-export function formatTime(timestamp: string): string {
-  const wallMs = Date.parse(timestamp);
+export function formatTime(time: string | number): string {
+  const wallMs = new Date(time).getTime();
   const offsetMs = localOffsetMs(wallMs);
   const minutes = Math.abs(offsetMs) / 60_000;
   const offset = `${offsetMs < 0 ? "-" : "+"}${twoDigits(Math.floor(minutes / 60))}:${twoDigits(minutes % 60)}`;

@@ -9,7 +9,7 @@ import { type MetricEntry, metricCatalog, metricPrefix } from "../../../src/serv
 /** Labels that Prometheus adds to every scraped series. */
 const scrapeLabels = ["job", "instance"];
 const keywords = new Set(
-  "sum max min count rate increase last_over_time max_over_time histogram_quantile absent vector time by or and unless".split(
+  "sum max min count rate increase last_over_time max_over_time min_over_time quantile histogram_quantile absent vector time by or and unless".split(
     " ",
   ),
 );
@@ -26,7 +26,9 @@ interface KnownMetric {
 export function validatePromql(expr: string): readonly string[] {
   const errors: string[] = [];
   const known: KnownMetric[] = [];
-  const rest = expr.replace(/\b(holdfast_\w+)(\{[^}]*\})?/g, (_, series: string, selector = "{}") => {
+  // Prometheus itself publishes these two.
+  const own = expr.replace(/\bALERTS\{[^}]*\}|\bup\b/g, " ");
+  const rest = own.replace(/\b(holdfast_\w+)(\{[^}]*\})?/g, (_, series: string, selector = "{}") => {
     const metric = metricOf(series);
     if (metric === undefined) errors.push(`${series} is not a known metric`);
     else {

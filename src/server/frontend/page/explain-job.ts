@@ -70,7 +70,7 @@ function describeFailure(run: JobRunView, { formatTime }: ExplanationClock): str
   const which = `${manual ? "A manual run" : "The attempt"}${jobKey === undefined ? "" : ` for ${jobKey}`}`;
   const why =
     outcome === "lost" ? " Its process or host has probably died, or could not reach the cluster." : "";
-  return `${which} started${host ? ` on ${host}` : ""} at ${formatTime(startedAt)}. After ${duration(durationMs)}, it ${endOf(run)}.${why}`;
+  return `${which} started${host ? ` on ${host}` : ""} at ${formatTime(Date.parse(startedAt))}. After ${duration(durationMs)}, it ${endOf(run)}.${why}`;
 }
 
 function describeRunning(
@@ -86,7 +86,7 @@ function describeRunning(
 function describeSuccess({ lastSuccessAt, runs }: JobView, { formatTime }: ExplanationClock): string {
   if (lastSuccessAt === undefined) return "The job has never succeeded.";
   const { host, manual } = runs.find(({ outcome }) => outcome === "succeeded") ?? {};
-  return `The last success was${manual ? " a manual run" : ""}${host ? ` on ${host}` : ""} at ${formatTime(lastSuccessAt)}.`;
+  return `The last success was${manual ? " a manual run" : ""}${host ? ` on ${host}` : ""} at ${formatTime(Date.parse(lastSuccessAt))}.`;
 }
 
 function describeDeadline({ schedule, overdueAt }: JobView, { nowMs, formatTime }: ExplanationClock): string {
@@ -94,10 +94,10 @@ function describeDeadline({ schedule, overdueAt }: JobView, { nowMs, formatTime 
   const deadline =
     lateMs > 0
       ? `has been overdue for ${duration(lateMs)}`
-      : `is overdue unless it succeeds by ${formatTime(overdueAt)}`;
+      : `is overdue unless it succeeds by ${formatTime(Date.parse(overdueAt))}`;
   if (schedule === undefined) return `The job ${deadline}.`;
   const { expression, timeZone, dueAt } = schedule;
-  return `The job ${nowMs > Date.parse(dueAt) ? "was" : "is next"} due at ${formatTime(dueAt)} ('${expression}' in ${timeZone}), and ${deadline}.`;
+  return `The job ${nowMs > Date.parse(dueAt) ? "was" : "is next"} due at ${formatTime(Date.parse(dueAt))} ('${expression}' in ${timeZone}), and ${deadline}.`;
 }
 
 function stepsFor(

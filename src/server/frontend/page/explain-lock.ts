@@ -156,10 +156,7 @@ function handBackSteps(item: NamedView): readonly NextStep[] {
 
 function explainDelay(item: NamedView, { nowMs, formatTime }: ExplanationClock): Findings {
   const [name, leftMs] = [itemName(item), blockedMsOf(item)];
-  const until =
-    leftMs === 0
-      ? ""
-      : ` for another ${duration(leftMs)}, until ${formatTime(new Date(nowMs + leftMs).toISOString())}`;
+  const until = leftMs === 0 ? "" : ` for another ${duration(leftMs)}, until ${formatTime(nowMs + leftMs)}`;
   const last = "lock" in item ? item.delayedBy : undefined;
   const why = item.handBacks?.length
     ? "This is a hand-back: the last holder has not confirmed that it has stopped, so the cluster waits for its lease to expire."

@@ -22,10 +22,10 @@ export interface NextStep {
   readonly command?: string;
 }
 
-/** The cluster's wall time, and how to show a timestamp to this reader. */
+/** The cluster's wall time, and how to show a time to this reader. */
 export interface ExplanationClock {
   readonly nowMs: number;
-  readonly formatTime: (timestamp: string) => string;
+  readonly formatTime: (wallMs: number) => string;
 }
 
 /** Returns the name as a command's operand. The cluster trims the space that keeps it from being an option. */

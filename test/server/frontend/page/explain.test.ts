@@ -6,7 +6,10 @@ import { explainName } from "../../../../src/server/frontend/page/explain.ts";
 import { operandOf } from "../../../../src/server/frontend/page/explanation.ts";
 
 const at = (time: string) => `2027-01-04T${time}:00.000Z`;
-const clock = { nowMs: Date.parse(at("06:00")), formatTime: (time: string) => time.slice(11, 16) };
+const clock = {
+  nowMs: Date.parse(at("06:00")),
+  formatTime: (ms: number) => new Date(ms).toISOString().slice(11, 16),
+};
 const free: LockView = { lock: "db", state: "free", holders: [], queue: [], queueLength: 0, revision: 1 };
 const client = { claimId: "c", sessionRef: "0123456789abcdef", label: "etl@web1", metadata: {} };
 
