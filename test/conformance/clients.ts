@@ -43,6 +43,18 @@ function javaDriver(): DriverCommand {
   return { command: `java ${quickStart.join(" ")} -cp "${classPath}" JavaDriver` };
 }
 
+/** The TypeScript library on other runtimes, which only `--client` or CONFORMANCE_RUNTIMES selects. */
+export const runtimes: readonly Client[] = Object.entries({
+  Bun: "bun --no-install",
+  Deno: "deno run --no-lock --allow-net --allow-env --allow-read --allow-sys",
+}).map(([name, run]) => ({
+  name,
+  prepare: () => ({
+    command: `${run} "${join(drivers, "typescript.mjs")}"`,
+    environment: { DENO_NO_UPDATE_CHECK: "1", DO_NOT_TRACK: "1" },
+  }),
+}));
+
 export const clients: readonly Client[] = [
   { name: "TypeScript", prepare: () => nodeDriver("typescript.mjs") },
   { name: "Python", skipReason: pythonSkipReason, prepare: pythonDriver },

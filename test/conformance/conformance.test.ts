@@ -4,7 +4,7 @@ import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import type { Cluster } from "../support/cluster.ts";
 import { sampleOf } from "../support/sample.ts";
 import { testSeed } from "../support/seed.ts";
-import { type Client, clients } from "./clients.ts";
+import { type Client, clients, runtimes } from "./clients.ts";
 import { Driver, type DriverCommand } from "./driver.ts";
 import { documentedFeatures, type Feature } from "./features.ts";
 import { scenarios } from "./scenarios/index.ts";
@@ -13,14 +13,13 @@ import { driverWithBug, type SeededBug, seededBugs } from "./seeded-bugs.ts";
 
 const { CONFORMANCE_DRIVER: ownDriver, CONFORMANCE_CLIENT: chosenName } = process.env;
 const isFullRun = ownDriver === undefined && chosenName === undefined;
+const known = isFullRun && !process.env["CONFORMANCE_RUNTIMES"] ? clients : [...clients, ...runtimes];
 const chosen: readonly Client[] =
   ownDriver === undefined
-    ? clients.filter(
-        ({ name }) => chosenName === undefined || name.toLowerCase() === chosenName.toLowerCase(),
-      )
+    ? known.filter(({ name }) => chosenName === undefined || name.toLowerCase() === chosenName.toLowerCase())
     : [{ name: "your client", prepare: () => ({ command: ownDriver }) }];
 if (chosen.length === 0)
-  throw new Error(`--client must be one of: ${clients.map(({ name }) => name).join(", ")}`);
+  throw new Error(`--client must be one of: ${known.map(({ name }) => name).join(", ")}`);
 
 async function featuresOf(command: DriverCommand): Promise<readonly Feature[]> {
   const driver = new Driver(command, { HOLDFAST_ENDPOINTS: "http://127.0.0.1:1" });
@@ -37,7 +36,9 @@ const prepared = await Promise.all(
   }),
 );
 
-const documented = prepared.filter(({ only }) => only === undefined);
+const documented = prepared.filter(
+  ({ name, only }) => only === undefined && !runtimes.some((each) => each.name === name),
+);
 
 let shared: Cluster;
 

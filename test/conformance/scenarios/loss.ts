@@ -1,5 +1,6 @@
 /** However a hold ends, its holder knows before another client is granted the lock. */
 import { expect } from "vitest";
+import { pause } from "../../support/wait.ts";
 import type { Driver, Reply } from "../driver.ts";
 import type { ClientProxy } from "../proxy.ts";
 import { type ClientOptions, type Scenario, type Scene, shortTtlMs } from "../scene.ts";
@@ -50,6 +51,19 @@ async function revoke({ operator }: Scene, name: string, inMs: number): Promise<
 }
 
 export const loss: readonly Scenario[] = [
+  {
+    title: "keeps the first lock of a process that is older than its TTL",
+    needs: ["callbacks"],
+    async run(scene) {
+      const { client, proxy } = await scene.client({ ttlMs: 2 * shortTtlMs });
+      await pause(2 * shortTtlMs);
+
+      const hold = await client.lock(scene.name("a"));
+      for (let i = 0; i < 2; i++) await proxy.response(/"leaseMs"/);
+
+      expect(await client.holds(hold)).toBe(true);
+    },
+  },
   {
     title: "gives up a hold that is revoked",
     async run(scene) {

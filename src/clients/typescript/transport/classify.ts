@@ -165,7 +165,8 @@ export function failureFromError(origin: string, error: HttpFailure, isLate: boo
 }
 
 function lacksTls(message: string): boolean {
-  return /wrong version number|packet length too long/.test(message);
+  // Bun spells them in capitals, with underscores.
+  return /wrong.version.number|packet.length.too.long/i.test(message);
 }
 
 const untrustedCodes: ReadonlySet<string> = new Set([
