@@ -13,6 +13,7 @@ type ExternalProgram =
   | "gunicorn"
   | "haproxy"
   | "helm"
+  | "initdb"
   | "ip"
   | "javac"
   | "kube-apiserver"
@@ -36,7 +37,13 @@ type ExternalProgram =
  * Extra directories to search. System directories are missing from some users' `PATH`, and JAR directories
  * are never on it.
  */
-const extraFolders = ["/usr/sbin", "/sbin", "/usr/share/zookeeper/bin", "/usr/share/java"];
+const extraFolders = [
+  "/usr/sbin",
+  "/sbin",
+  "/usr/lib/postgresql/15/bin",
+  "/usr/share/zookeeper/bin",
+  "/usr/share/java",
+];
 
 /** Returns the path of a program or jar, or undefined if it is not installed. */
 export function find(program: ExternalProgram): string | undefined {
