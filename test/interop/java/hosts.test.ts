@@ -1,19 +1,21 @@
 /** Runs the Java client inside Spring and Tomcat, from Debian's packages. Skipped if they or the JDK are missing. */
-import { copyFileSync, existsSync, mkdirSync, readFileSync } from "node:fs";
+import { copyFileSync, existsSync, mkdirSync } from "node:fs";
 import { delimiter, join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { type RunningProcess, startFile } from "../../cli/process.ts";
 import { Cluster } from "../../support/cluster.ts";
 import { root } from "../../support/root.ts";
-import { buildJar, compileJava, javaSkipReason, javaSourcesIn, quickStart } from "./java.ts";
+import {
+  buildJar,
+  compileJava,
+  debianJar,
+  debianSpring,
+  javaSkipReason,
+  javaSourcesIn,
+  quickStart,
+} from "./java.ts";
 
-const debianJar = (name: string): string => `/usr/share/java/${name}.jar`;
-const spring = ["aop", "beans", "context", "core", "expression"].map((part) => debianJar(`spring3-${part}`));
-const libraries = [
-  ...spring,
-  ...["commons-logging", "tomcat10-embed-core", "tomcat10-annotations-api"].map(debianJar),
-];
-const recipe = join(root, "docs/examples/ScheduledReport.java");
+const libraries = [...debianSpring, ...["tomcat10-embed-core", "tomcat10-annotations-api"].map(debianJar)];
 
 const missing = libraries.find((jar) => !existsSync(jar));
 const skipReason = javaSkipReason() ?? (missing === undefined ? undefined : `${missing} is missing`);
@@ -27,17 +29,9 @@ function java(paths: readonly string[], ...args: readonly string[]): RunningProc
   return startFile("java", [...quickStart, "-cp", paths.join(delimiter), ...args], { environment });
 }
 
-it("the Java manual shows the Spring recipe that is tested", () => {
-  const source = readFileSync(recipe, "utf8");
-
-  expect(readFileSync(join(root, "docs/reference/java.md"), "utf8")).toContain(
-    source.slice(source.indexOf("@Component")),
-  );
-});
-
 describe.skipIf(skipReason !== undefined)("the Java client in a host", () => {
   beforeAll(async () => {
-    const sources = [recipe, ...javaSourcesIn(join(root, "test/interop/java/hosts"))];
+    const sources = javaSourcesIn(join(root, "test/interop/java/hosts"));
     classPath = compileJava(sources, libraries).split(delimiter);
     cluster = await Cluster.create({ size: 1 });
     for (const node of cluster.nodes) node.start();

@@ -7,6 +7,14 @@ import { root } from "../../support/root.ts";
 
 export const javaProject = join(root, "src/clients/java");
 
+export const debianJar = (name: string): string => `/usr/share/java/${name}.jar`;
+
+/** Spring 4.3, despite the names. */
+export const debianSpring = [
+  ...["aop", "beans", "context", "core", "expression"].map((part) => `spring3-${part}`),
+  "commons-logging",
+].map(debianJar);
+
 /** JVM options for short-lived processes. */
 export const quickStart = [
   "-XX:TieredStopAtLevel=1",

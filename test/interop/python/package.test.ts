@@ -55,7 +55,7 @@ describe.skipIf(!hasTools).concurrent("the Python package", () => {
     const tests = ["interop/python", "conformance", "tools/bench", "tools/chaos/production"].map((path) =>
       join(root, "test", path),
     );
-    const files = [source, ...tests, ...examples];
+    const files = [source, ...tests, ...examples, join(root, "docs/examples/apps")];
     const args = ["--quiet", "--config", "pyproject.toml", ...files];
 
     expect(await run("ruff", ["check", ...args], source, source)).toBe("");
@@ -124,43 +124,20 @@ os.wait()`;
     expect(await run("python", ["-W", "ignore", "-c", program])).toBe("30\n");
   });
 
-  it("runs a task that is delivered twice only once, in the Celery recipe", async () => {
-    saveRecipe("Celery", "tasks");
+  it("finishes a greenlet's job after a SIGTERM that arrives in gevent's hub", async () => {
     const program = `
-import tasks
-from celery.contrib.testing.worker import start_worker
-tasks.app.conf.update(broker_url="memory://", result_backend="cache+memory://", worker_redirect_stdouts=False)
-with start_worker(tasks.app, pool="threads", concurrency=4, perform_ping_check=False):
-    results = [tasks.send_invoices.delay(day) for day in ("monday", "monday", "tuesday", "monday")]
-    for result in results: result.get(timeout=60, interval=0.05)`;
-
-    const output = await run("python", ["-c", program]);
-
-    expect(output.match(/invoices for \w+/g)?.sort()).toEqual([
-      "invoices for monday",
-      "invoices for tuesday",
-    ]);
-  });
-
-  it("finishes and records a running task after SIGTERM, in the Celery recipe", async () => {
-    saveRecipe("Celery", "terminated");
-    const program = `
-import os, signal, threading, terminated
-from celery import signals
+import gevent.monkey
+gevent.monkey.patch_all()
+import os, signal
 from holdfast import Holdfast
-app, holdfast, is_stopping = terminated.app, terminated.holdfast, threading.Event()
-app.conf.update(broker_url="memory://", worker_redirect_stdouts=False)
-signals.worker_shutting_down.connect(lambda **_: is_stopping.set(), weak=False)
+holdfast = Holdfast()
+signal.signal(signal.SIGTERM, lambda *_: holdfast.begin_shutdown())
 def work(hold):
-    os.kill(os.getpid(), signal.SIGTERM)
-    is_stopping.wait()
-@app.task(name="job")
-def job(): holdfast.once("terminated", "monday", work)
-job.delay()
-try: app.worker_main(["--quiet", "worker", "--pool=threads", "--without-mingle", "--without-gossip"])
-finally: print(holdfast.health().reason, Holdfast().once("terminated", "monday", id, wait=0).ran)`;
+    gevent.get_hub().loop.run_callback(os.kill, os.getpid(), signal.SIGTERM)
+    while holdfast.health(): gevent.sleep(0.01)
+print(gevent.spawn(holdfast.once, "hub", "k", work).get().ran, holdfast.shutdown())`;
 
-    expect(await run("python", ["-c", program])).toMatch(/the client is closed False\n$/);
+    expect(await run("python", ["-c", program])).toBe("True True\n");
   });
 
   it("finishes its block and exits with 0 after SIGTERM, in the shutdown recipe", async () => {

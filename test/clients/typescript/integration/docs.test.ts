@@ -79,7 +79,7 @@ afterAll(async () => {
 
 it("every snippet in the client docs matches its example file, and all other examples are linked", () => {
   const shown = [...page.matchAll(/<!-- examples\/(\S+) -->\n```ts\n([\s\S]*?)```/g)];
-  const linked = [...page.matchAll(/\]\(\.\.\/examples\/(\S+?\.ts)\)/g)];
+  const linked = [...page.matchAll(/\]\(\.\.\/examples\/([\w-]+\.ts)\)/g)];
 
   expect([...shown, ...linked].map(([, name]) => name).sort()).toEqual(examples);
   for (const [, name, text] of shown)

@@ -8,7 +8,7 @@ import org.springframework.context.annotation.AnnotationConfigApplicationContext
 import org.springframework.context.annotation.Bean;
 import org.springframework.scheduling.annotation.ScheduledAnnotationBeanPostProcessor;
 
-/** Runs the manual's recipe every second. Its job lasts until shutdown, and then reports who holds its lock. */
+/** Runs the recipe of release 0.5.0 every second. Its job lasts until shutdown, and then reports who holds its lock. */
 final class SpringApp {
   private static final Holdfast CLIENT = Holdfast.builder().label("billing").build();
   private static final Holdfast OBSERVER = Holdfast.create();
