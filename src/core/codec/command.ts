@@ -53,14 +53,18 @@ export const commandBytesMax = 1.5 * 1_048_576;
 const commandFormat = 3;
 const slab = new Slab();
 
+function hasDuplicateName(all: readonly { readonly name: string }[]): boolean {
+  return all.length > 1 && new Set(all.map(({ name }) => name)).size < all.length;
+}
+
+const resourceList = list(resource);
 const resources: Shape<readonly ResourceRequest[]> = {
-  write: list(resource).write,
+  write: resourceList.write,
   read(fields, what) {
-    const all = list(resource).read(fields, what);
+    const all = resourceList.read(fields, what);
     if (all.length === 0 || all.length > resourcesMax)
       throw new DecodeError(`invalid number of resources in a claim: ${all.length}`);
-    if (new Set(all.map(({ name }) => name)).size < all.length)
-      throw new DecodeError("duplicate resource in a claim");
+    if (hasDuplicateName(all)) throw new DecodeError("duplicate resource in a claim");
     return all;
   },
 };
@@ -89,12 +93,12 @@ const key: Shape<KeyChange> = {
   },
 };
 
+const keyList = list(key);
 const keys: Shape<readonly KeyChange[]> = {
-  write: list(key).write,
+  write: keyList.write,
   read(fields, what) {
-    const all = list(key).read(fields, what);
-    if (new Set(all.map(({ name }) => name)).size < all.length)
-      throw new DecodeError("duplicate key in a command");
+    const all = keyList.read(fields, what);
+    if (hasDuplicateName(all)) throw new DecodeError("duplicate key in a command");
     return all;
   },
 };

@@ -19,7 +19,8 @@ export class Source {
   constructor(bytes: Uint8Array) {
     // Wrap `bytes` in a plain Uint8Array, because it may be a Buffer. `subarray` is called for every string,
     // and Buffer's implementation is slow.
-    this.#bytes = new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.length);
+    this.#bytes =
+      bytes.constructor === Uint8Array ? bytes : new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.length);
     this.#view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
     this.#end = bytes.length;
   }

@@ -417,14 +417,16 @@ export function newClaim(
 ): Claim {
   const { id, requested, terms, resources = [], end } = fields;
   const state = end === undefined ? "waiting" : "ended";
-  const dates = { queueOrder: undefined, enqueuedRevision: revision, enqueuedAt: now, revision } as const;
   return createClaim(
     session,
     {
       id,
       requested,
       terms,
-      ...dates,
+      queueOrder: undefined,
+      enqueuedRevision: revision,
+      enqueuedAt: now,
+      revision,
       waitDeadline: undefined,
       state,
       grant: undefined,

@@ -225,8 +225,18 @@ export interface ClaimTerms {
 export function termsOf(given: Partial<ClaimTerms>): ClaimTerms {
   const { lockDelayMs, maxHoldMs, minHoldMs, beside, latest, latestSince, latestNumber, owner } = given;
   const { metadata = [], cancelOnDisconnect = false } = given;
-  const later = { minHoldMs, beside, latest, latestSince, latestNumber };
-  return { lockDelayMs, maxHoldMs, ...later, owner, metadata, cancelOnDisconnect };
+  return {
+    lockDelayMs,
+    maxHoldMs,
+    minHoldMs,
+    beside,
+    latest,
+    latestSince,
+    latestNumber,
+    owner,
+    metadata,
+    cancelOnDisconnect,
+  };
 }
 
 export function areSameTerms(a: ClaimTerms, b: ClaimTerms): boolean {

@@ -78,6 +78,7 @@ export function maybeGrant(state: LockState, claim: Claim): boolean {
  * instead. Returns true if any claim ended: other waiters may then be grantable.
  */
 export function endServed(state: LockState, hold: Claim, touched: Touched): boolean {
+  if (!hold.session.isOneHolder) return false;
   const denial = { kind: "already-held", claimId: hold.id } as const;
   const served = servedBy(hold);
   for (const waiting of served)
@@ -114,9 +115,14 @@ function assertNoConflict(claimed: ClaimedResource): void {
  */
 export function grantAvailable(state: LockState, touched: Touched): void {
   do endDueCandidates(state, touched);
-  while (!grantUntilDue(state, touched));
+  while (hasWaiters(touched) && !grantUntilDue(state, touched));
   pruneAwake(state);
   for (const resource of touched) dropIfIdle(state, resource);
+}
+
+function hasWaiters(touched: Touched): boolean {
+  for (const { queue } of touched) if (queue.size > 0) return true;
+  return false;
 }
 
 /**

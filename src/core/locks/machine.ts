@@ -95,7 +95,8 @@ export function apply(state: LockState, entry: AppliedEntry, known = newestVersi
   state.revision = index;
   state.now = time;
   state.changes = [];
-  state.settled.clear();
+  // Even for an empty set, `clear` allocates.
+  if (state.settled.size > 0) state.settled.clear();
   // Before version 3, a membership change gave sessions the same grace period as a leader change (rule 6).
   const isNoop = entry.isConfiguration === true && state.version >= 3;
   const outcome = isNoop ? ({ kind: "done" } as const) : applyCommand(state, command);

@@ -96,6 +96,7 @@ export function wake({ awake }: LockState, claim: Claim): void {
  * Wakes the multi-resource claims that are grantable now that the resources in `state.mayUnblock` are available.
  */
 function wakeUnblocked(state: LockState): void {
+  if (state.mayUnblock.size === 0) return;
   for (const resource of state.mayUnblock) {
     if (resource.severalWaiters === 0) continue;
     for (const claim of unblockedWaiters(resource))
