@@ -55,7 +55,7 @@ export class RequestFailures {
   wasQueued = false;
   #isInDoubt = false;
   /** Origins that would fail the same way on every retry. */
-  readonly #permanentlyFailed = new Set<string>();
+  #permanentlyFailed: Set<string> | undefined;
   /** The last failure of each kind. */
   readonly #last: Partial<Record<"response" | "unreachedLeader" | "permanent" | "complete", TryFailure>> = {};
 
@@ -88,13 +88,13 @@ export class RequestFailures {
     // Before the first response, a TLS error or a foreign response probably means that the CA or the address
     // is wrong. Once a node has responded, the cause may be certificate rotation or a proxy's own failure.
     if (failure.isPermanent === true || ((kind === "foreign" || kind === "untrusted") && !hasResponded)) {
-      this.#permanentlyFailed.add(origin);
+      this.#permanentlyFailed = new Set(this.#permanentlyFailed).add(origin);
       last.permanent = failure;
     } else if (kind !== "refused") this.isAnyReached = true;
   }
 
   haveAllFailedPermanently(endpoints: readonly string[]): boolean {
-    return endpoints.every((origin) => this.#permanentlyFailed.has(origin));
+    return endpoints.every((origin) => this.#permanentlyFailed?.has(origin));
   }
 
   /** Returns the most informative failure. A node's response is preferred to a connection error. */

@@ -96,38 +96,33 @@ export async function tryNode(
     stopWatching = slow?.(giveUp);
   });
   const ended = started?.(giveUp);
-  const undecided = (result: TryResult): TryResult => {
-    if (isQueued) onQueued?.();
-    return result;
+  const queued = (): void => {
+    if (isSlow) cancelTimer();
+    isQueued = true;
+    request.queued?.();
   };
   const httpRequest: ClientHttpRequest = {
     method: request.method,
     base: origin,
     ending,
-    ...(request.isDirect === true && { isDirect: true }),
-    ...(leaseLeftMs !== undefined && { leaseLeftMs }),
+    isDirect: request.isDirect,
+    leaseLeftMs,
     headers: headersOf(request, passOn, cluster?.id),
-    ...(body === undefined ? undefined : { body: JSON.stringify(body) }),
-    ...(pollMs === undefined
-      ? undefined
-      : {
-          queued() {
-            if (isSlow) cancelTimer();
-            isQueued = true;
-            request.queued?.();
-          },
-        }),
+    body: body === undefined ? undefined : JSON.stringify(body),
+    queued: pollMs === undefined ? undefined : queued,
   };
   signal?.addEventListener("abort", abort, { once: true });
   try {
     const received = await host.exchange(origin + request.path, httpRequest);
     const result = classify(origin, received, cluster?.id);
-    return result.kind === "response" ? result : undecided(result);
+    if (isQueued && result.kind !== "response") onQueued?.();
+    return result;
   } catch (error) {
     signal?.throwIfAborted();
     // The idle connections may be dead too, and trying them one by one would take a timeout each.
     if (isLate) host.discardSilent?.(origin, timeoutMs);
-    return undecided({ kind: "failure", failure: failureFromError(origin, error as HttpFailure, isLate) });
+    if (isQueued) onQueued?.();
+    return { kind: "failure", failure: failureFromError(origin, error as HttpFailure, isLate) };
   } finally {
     hasEnded = true;
     cancelTimer();
@@ -142,13 +137,12 @@ function headersOf(
   passOn: boolean,
   clusterId: string | undefined,
 ): Record<string, string> {
-  return {
-    accept: "application/json",
-    ...(body === undefined ? {} : { "content-type": "application/json" }),
-    ...(sessionId === undefined ? {} : { "holdfast-session": sessionId }),
-    ...(clusterId === undefined ? {} : { [clusterHeader]: clusterId }),
-    ...(passOn && { [passOnHeader]: "yes" }),
-    ...(closesConnection === true && { connection: "close" }),
-    ...(isUrgent === true && { [urgentHeader]: "yes" }),
-  };
+  const headers: Record<string, string> = { accept: "application/json" };
+  if (body !== undefined) headers["content-type"] = "application/json";
+  if (sessionId !== undefined) headers["holdfast-session"] = sessionId;
+  if (clusterId !== undefined) headers[clusterHeader] = clusterId;
+  if (passOn) headers[passOnHeader] = "yes";
+  if (closesConnection === true) headers["connection"] = "close";
+  if (isUrgent === true) headers[urgentHeader] = "yes";
+  return headers;
 }

@@ -9,22 +9,22 @@ export interface ClientHttpRequest {
   /** If true, no token is sent. */
   readonly isAnonymous?: boolean;
   /** Set for a keepalive: the time that its lease had left when it was first sent. */
-  readonly leaseLeftMs?: number;
+  readonly leaseLeftMs?: number | undefined;
   /** Default: `GET`. */
   readonly method?: string;
   readonly headers?: Readonly<Record<string, string>>;
-  readonly body?: string;
+  readonly body?: string | undefined;
   /**
    * True if the addressed node must serve the request itself, so the connection to the leader is not used.
    */
-  readonly isDirect?: boolean;
+  readonly isDirect?: boolean | undefined;
   /** The transport sets `ending.end` to a function that aborts the request. */
   readonly ending?: Ending;
   /**
    * Called when a node keeps the request open because the claim is queued. From then on the request has no
    * timeout, because pings detect dead connections.
    */
-  readonly queued?: () => void;
+  readonly queued?: (() => void) | undefined;
 }
 
 /**
