@@ -33,6 +33,7 @@ export function nodeLimitsOf({ node }: ClusterConfig, budgets: MemoryBudgets): N
     snapshotPartBytes: snapshotPartBytesMax,
     queuedProposals,
     defersWaiters: true,
+    deferredEntries: 64,
     textLength: budgets.textLength,
     stateBytes: budgets.stateBytes,
   };

@@ -29,6 +29,7 @@ const boundless: NodeLimits = {
   snapshotPartBytes: 1_000,
   queuedProposals: 100_000,
   defersWaiters: false,
+  deferredEntries: 0,
   textLength: Infinity,
   stateBytes: Infinity,
 };

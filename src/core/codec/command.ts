@@ -241,11 +241,8 @@ export function decodeCommand(bytes: Uint8Array): Command {
  * and for undecodable bytes.
  */
 export function versionRaisedBy(bytes: Uint8Array): number | undefined {
-  // Fast path, because this is called for up to 100,000 commands at startup. In commands encoded by this
-  // build, the array header, format and kind are nearly always one byte each.
-  const isCompact =
-    (bytes[0] as number) >>> 4 === 9 && bytes[1] === commandFormat && (bytes[2] as number) < 0x80;
-  if (isCompact && bytes[2] !== raiseVersion) return undefined;
+  // Fast path, because this is called for up to 100,000 commands at startup.
+  if ((peekCode(bytes) ?? raiseVersion) !== raiseVersion) return undefined;
   try {
     const fields = Fields.of(new Source(bytes), "command");
     fields.integer("format");
@@ -256,4 +253,22 @@ export function versionRaisedBy(bytes: Uint8Array): number | undefined {
     if (error instanceof DecodeError) return undefined;
     throw error;
   }
+}
+
+const routineCodes: ReadonlySet<number | undefined> = new Set(
+  (["acquire", "release", "keep-alive", "advance-time"] as const).map((kind) => commands.codeOf(kind)),
+);
+
+/** Returns true only for the frequent commands, which affect nothing but claims and sessions. */
+export function isRoutineCommand(bytes: Uint8Array): boolean {
+  return routineCodes.has(peekCode(bytes));
+}
+
+/** Reads a command's kind without decoding it. Returns undefined if its encoding is unusual. */
+function peekCode(bytes: Uint8Array): number | undefined {
+  // The header of an array takes one byte, or three if it has more than 15 fields.
+  const at = (bytes[0] as number) >>> 4 === 9 ? 1 : bytes[0] === 0xdc ? 3 : undefined;
+  return at !== undefined && bytes[at] === commandFormat && (bytes[at + 1] as number) < 0x80
+    ? bytes[at + 1]
+    : undefined;
 }

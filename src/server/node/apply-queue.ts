@@ -2,6 +2,7 @@
  * The committed entries that are not applied yet. A restarted node has only the headers of its log in memory, so
  * it first replays the stored entries, one bounded read at a time.
  */
+import { isRoutineCommand } from "../../core/codec/command.ts";
 import type { Raft } from "../../core/raft/raft.ts";
 import type { Entry, LogIndex } from "../../core/raft/types.ts";
 import type { LogCache } from "./log-cache.ts";
@@ -18,6 +19,8 @@ export class ApplyQueue {
   #replayed: Entry[] = [];
   #committed: Entry[] = [];
   #isReading = false;
+  /** The last entry that is not a routine command. */
+  #urgentIndex: LogIndex = 0;
 
   constructor(raft: Raft, logCache: LogCache, requestTurn: () => void) {
     this.#raft = raft;
@@ -26,7 +29,20 @@ export class ApplyQueue {
   }
 
   add(committed: readonly Entry[]): void {
-    for (const entry of committed) this.#committed.push(entry);
+    for (const entry of committed) {
+      this.#committed.push(entry);
+      if (entry.kind !== "command" || !isRoutineCommand(entry.data)) this.#urgentIndex = entry.index;
+    }
+  }
+
+  /** Returns true if the queue has only a few routine commands, which change nothing about the node itself. */
+  canWait(appliedIndex: LogIndex, entriesMax: number): boolean {
+    const { length } = this.#committed;
+    return (
+      length > 0 &&
+      length <= entriesMax &&
+      appliedIndex >= Math.max(this.#urgentIndex, this.#raft.evictedIndex)
+    );
   }
 
   /** Drops all entries, because an installed snapshot covers them. */

@@ -107,6 +107,10 @@ export class Changes {
     this.#callbacks.push(run);
   }
 
+  get isAwaited(): boolean {
+    return this.#callbacks.length > 0;
+  }
+
   /** Records the changes of an applied entry. `changes` only needs to stay valid during this call. */
   note(revision: number, wallMs: number, changes: readonly ClaimChange[]): void {
     if (changes.length === 0) return;

@@ -185,6 +185,8 @@ export interface HoldfastNode {
   keepAlive(item: KeepAliveItem, reply: (reply: Reply<KeepAliveOutcome>) => void): void;
   /** Performs a linearizable read. Calls `reply` exactly once. */
   read(reply: (reply: ReadReply) => void): void;
+  /** Applies the committed entries that a follower has deferred. Call this before handling a request. */
+  applyDeferred(): void;
   /** Returns this node's applied state, which may be stale. */
   staleView(): View;
   /** The recent claim changes that this node has applied. */

@@ -106,6 +106,7 @@ class Driver implements NodeDriver {
   #isStopped = false;
   #isRemoved = false;
   #isWriting = false;
+  #isApplyDeferred = false;
   /** The time of the last contact with the leader or, on the leader, with a quorum. */
   #lastContactMs: number | undefined;
   readonly #lag = new Lag();
@@ -202,6 +203,7 @@ class Driver implements NodeDriver {
   // ---- inputs ---------------------------------------------------------------------------------------------
 
   tick(): void {
+    this.applyDeferred();
     if (this.#isStopped) return;
     const hasOutput = this.#raft.tick();
     if (this.#raft.isQuorumFresh()) this.#recordContact(this.#state.revision);
@@ -437,6 +439,7 @@ class Driver implements NodeDriver {
 
   #turn(): void {
     if (this.#isStopped) return;
+    this.#isApplyDeferred = false;
     this.#recordRole();
     // Proposals that arrive during a disk write are batched into the next write.
     if (!this.#isWriting) this.#leaderTerm?.closeBatch();
@@ -485,12 +488,25 @@ class Driver implements NodeDriver {
     if (output.install !== undefined) this.#install(output.install);
     this.#toApply.add(output.committed);
     this.#leaderTerm?.recordReadsConfirmed(output.reads);
-    this.#applyBatch();
+    this.#isApplyDeferred = output.trace.length === 0 && this.#canDeferApply();
+    if (!this.#isApplyDeferred) this.#applyBatch();
     if (this.#isStopped) return;
     // This must run after any snapshot has been installed, because until then the applied state is older than
     // the configurations known to Raft.
     if (output.trace.some(({ kind }) => kind === "configuration")) this.#recordConfiguration();
     this.#leaderTerm?.completeReads();
+  }
+
+  /** No response depends on a follower's applying, and a batch costs far less than single entries. */
+  #canDeferApply(): boolean {
+    const isAwaited = this.#raft.role !== "follower" || this.changes.isAwaited;
+    return !isAwaited && this.#toApply.canWait(this.#state.revision, this.#options.limits.deferredEntries);
+  }
+
+  applyDeferred(): void {
+    if (!this.#isApplyDeferred || this.#isStopped) return;
+    this.#isApplyDeferred = false;
+    this.#host.guard(() => this.#applyBatch());
   }
 
   /**

@@ -155,6 +155,8 @@ export interface NodeLimits {
   readonly queuedProposals: number;
   /** True if an acquire may wait for the next tick (`hand-offs.ts`), which a stopped test clock never reaches. */
   readonly defersWaiters: boolean;
+  /** How many committed entries a follower may leave unapplied until its next tick or request. */
+  readonly deferredEntries: number;
   /**
    * The maximum total length of all labels, owners and metadata in the state. Requests that would exceed it
    * are rejected, because every member keeps the whole state in memory.

@@ -130,7 +130,8 @@ export class Link {
   #scheduleFlush(): void {
     if (this.#flushing || this.#blocked) return;
     this.#flushing = true;
-    setImmediate(() => {
+    // The messages of one turn still share a write, but do not wait for the next poll.
+    process.nextTick(() => {
       this.#flushing = false;
       if (!this.#closed && !this.#blocked && this.#queue.length > 0) {
         this.#blocked = !this.#socket.write(this.#takeQueue());

@@ -254,6 +254,7 @@ export class SimMember {
       limits: {
         ...(this.#o.isOverloaded && { queuedProposals: 4 }),
         defersWaiters: true,
+        deferredEntries: 64,
         logBytes: this.#o.logBytes,
         stateBytes: this.#o.stateBytes,
         logCacheBytes: this.#o.logCacheBytes,

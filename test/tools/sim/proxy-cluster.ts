@@ -33,6 +33,7 @@ export class ProxyCluster {
   readonly scheduler = createScheduler(() => undefined);
   readonly clock: ProxyClock = {
     nowMs: () => this.scheduler.now,
+    afterTask: (run) => this.scheduler.after(0, run),
     afterTurn: (run) => this.scheduler.after(0, run),
     after: (ms, run) => {
       let isCanceled = false;

@@ -28,6 +28,7 @@ export const dispatch: Dispatch = (context, incoming) => {
     const detail = notStarted(options, request.caller);
     return { code: "no-leader", detail, fields: { reason: "not-started" } };
   }
+  node.applyDeferred();
   const owner = fairnessKeyOf(request.caller);
   const requestClass = classOf(match, request, node);
   const rejection = admission.takeSlot(requestClass, owner, connection);

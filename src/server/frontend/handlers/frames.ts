@@ -32,7 +32,7 @@ export interface FrameCarrier {
   /** Monotonic time. */
   nowMs(): number;
   send(text: string): void;
-  /** Runs `run` at the end of the current event loop iteration. */
+  /** Runs `run` after the current turn. */
   afterTurn(run: () => void): void;
   /** Returns the number of response bytes that the client has not read yet. */
   unread(): number;
@@ -210,7 +210,7 @@ export class Frames {
   }
 
   /**
-   * Buffers a response until the end of the event loop iteration, because the per-frame overhead exceeds the
+   * Buffers a response until the end of the current turn, because the per-frame overhead exceeds the
    * cost of a single response.
    */
   #enqueue(text: string): void {

@@ -145,7 +145,7 @@ export class WebSocketConnection implements FrameCarrier, ConnectedClient {
   }
 
   afterTurn(run: () => void): void {
-    this.#clock.afterTurn(run);
+    this.#clock.afterTask(run);
   }
 
   pause(): void {

@@ -7,6 +7,8 @@ export interface ProxyClock {
   after(ms: number, run: () => void): () => void;
   /** Runs `run` at the end of the current event loop iteration. */
   afterTurn(run: () => void): void;
+  /** Runs `run` as soon as the current callback has returned. */
+  afterTask(run: () => void): void;
 }
 
 export const realClock: ProxyClock = {
@@ -16,4 +18,5 @@ export const realClock: ProxyClock = {
     return () => clearTimeout(timer);
   },
   afterTurn: (run) => void setImmediate(run),
+  afterTask: (run) => process.nextTick(run),
 };
