@@ -65,7 +65,7 @@ export async function runContendedWindows(
   const cluster = await BenchCluster.start(options);
   const measure = async (connections: Connections, round: number): Promise<ContendedRow> => {
     const window = { ...plan, windowMs: round === 0 ? plan.clusterWarmupMs : windowMs };
-    const row = await measureWindow(cluster, options, { ...window, workload, connections, round });
+    const row = await measureContendedWindow(cluster, options, { ...window, workload, connections, round });
     progress.note(formatWindow(row));
     return row;
   };
@@ -100,7 +100,7 @@ interface WindowPlan extends ContendedPlan {
 
 let serial = 0;
 
-async function measureWindow(
+export async function measureContendedWindow(
   cluster: BenchCluster,
   { cleanUps }: ClusterOptions,
   { workload, connections, round, warmupMs, windowMs }: WindowPlan,

@@ -14,6 +14,7 @@ import { benchmarkFiles } from "./docs.ts";
 import { checkout, machine, measureDisk } from "./environment.ts";
 import { type FailoverPlan, failoverSteps, runFailovers } from "./failover-runs.ts";
 import { idleSteps, runIdleWindows } from "./idle-runs.ts";
+import { librarySteps, libraryTable, runLibraries } from "./library-runs.ts";
 import { millionSteps, runMillion } from "./million-runs.ts";
 import { type BenchOptions, type BuiltInName, help, parseOptions, UsageError } from "./options.ts";
 import { breakdownStep, libraryUrl, pairsSteps, runBreakdown, runPairsWindows } from "./pairs-runs.ts";
@@ -101,10 +102,14 @@ async function measure(options: BenchOptions, { args, root, cleanUps }: Context)
   const hasWatchers = options.workloads.includes("W9");
   const hasCrowd = options.workloads.includes("W8");
   const hasSustained = options.workloads.includes("W10");
+  const hasLibraries = options.workloads.includes("W11");
   const contendedWorkloads = (["W2", "W3"] as const).filter((each) => options.workloads.includes(each));
   const million = { locks: options.locks, rounds: options.rounds, library: libraryUrl };
   const diskMs = options.isQuick ? 1_000 : 3_000;
-  const beside = hasPairs || hasCrowd || hasSustained || contendedWorkloads.length > 0 ? options.beside : [];
+  const beside =
+    hasPairs || hasCrowd || hasSustained || hasLibraries || contendedWorkloads.length > 0
+      ? options.beside
+      : [];
   const besideNames = beside.map(({ name }) => name);
   const failoverPlan = hasFailover ? planFailovers(options, builtIn) : undefined;
   const skippedFaults = options.faults.filter((fault) => failoverPlan?.faults.includes(fault) === false);
@@ -123,6 +128,7 @@ async function measure(options: BenchOptions, { args, root, cleanUps }: Context)
         ...(hasCrowd && command !== undefined ? crowdSteps(options, true) : []),
       ]),
       ...(hasSustained ? sustainedSteps(options, besideNames) : []),
+      ...(hasLibraries ? librarySteps(options, beside.length) : []),
       ...(hasPairs ? pairsSteps(options, besideNames) : []),
       ...contendedWorkloads.flatMap((each) => contendedSteps(each, options, beside.length)),
       ...(hasPairs ? [breakdownStep] : []),
@@ -156,6 +162,9 @@ async function measure(options: BenchOptions, { args, root, cleanUps }: Context)
   const sustained = hasSustained
     ? await runSustained(options, clusterOptions, { others: theirs.keys(), progress })
     : undefined;
+  const libraries = hasLibraries
+    ? await runLibraries(options, clusterOptions, { others: [...theirs.keys()], progress })
+    : undefined;
   const pairs = hasPairs ? await runPairsWindows(options, clusterOptions, { theirs, progress }) : undefined;
   const idleCores = pairs?.idleCores.get("Holdfast");
   const contended: ContendedRow[] = [];
@@ -185,6 +194,7 @@ async function measure(options: BenchOptions, { args, root, cleanUps }: Context)
     ...(held === undefined ? {} : { million: held }),
     ...(years === undefined ? {} : { years }),
     ...(sustained === undefined ? {} : { sustained }),
+    ...(libraries === undefined ? {} : { libraries }),
     ...(idle === undefined ? {} : { idle }),
     ...(watched === undefined ? {} : { watched }),
     ...(crowds === undefined ? {} : { crowds }),
@@ -229,7 +239,9 @@ function formatResult(result: BenchResult): string {
   );
   const sustained =
     result.sustained === undefined ? [] : [`W10, memory in MiB\n\n${sustainedTable(result.sustained)}`];
-  return `${[...sections, ...comparisons, ...sustained].join("\n\n")}\n`;
+  const libraries =
+    result.libraries === undefined ? [] : [`W11\n\n${libraryTable({ "": result.libraries })}`];
+  return `${[...sections, ...comparisons, ...sustained, ...libraries].join("\n\n")}\n`;
 }
 
 function writePages(root: string): number {

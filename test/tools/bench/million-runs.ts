@@ -207,13 +207,7 @@ async function worstTurnMs(node: ClusterNode): Promise<number> {
 async function restart(cluster: BenchCluster, follower: ClusterNode): Promise<MillionResult["start"]> {
   const entriesBehind = await entriesBehindSnapshot(follower);
   const readyMs: number[] = [];
-  while (readyMs.length < starts) {
-    await cluster.stop(follower);
-    const began = performance.now();
-    cluster.startNode(follower);
-    await cluster.ready(follower);
-    readyMs.push(performance.now() - began);
-  }
+  while (readyMs.length < starts) readyMs.push(await timeRestart(cluster, follower));
   return { readyMs, entriesBehind };
 }
 
@@ -221,4 +215,21 @@ async function entriesBehindSnapshot(node: ClusterNode): Promise<number> {
   const text = await (await fetch(`http://${node.endpoint}/metrics`)).text();
   const value = (name: string): number => Number(new RegExp(`^${name} (\\S+)$`, "m").exec(text)?.[1]);
   return value("holdfast_raft_applied_index") - value("holdfast_snapshot_index");
+}
+
+export async function timeRestart(cluster: BenchCluster, node: ClusterNode): Promise<number> {
+  await cluster.stop(node);
+  const began = performance.now();
+  cluster.startNode(node);
+  await cluster.ready(node);
+  return performance.now() - began;
+}
+
+/** Gives a single node the snapshot and the log with which W5 restarts a follower. */
+export async function fillForRestart(cluster: BenchCluster, locks: number): Promise<void> {
+  const [poster, node] = [new Poster(cluster), await cluster.leader()];
+  const sessionIds = await openSessions(poster, sessions);
+  await fill(poster, sessionIds, locks);
+  await takeSnapshot(node);
+  await appendEntries(poster, sessionIds, node);
 }

@@ -2,7 +2,7 @@
 import { parseArgs } from "node:util";
 import { type CrowdResult, type Fault, faults } from "./result.ts";
 
-const workloads = ["W1a", "W2", "W3", "W4", "W5", "W6", "W7", "W8", "W9", "W10"] as const;
+const workloads = ["W1a", "W2", "W3", "W4", "W5", "W6", "W7", "W8", "W9", "W10", "W11"] as const;
 export type Workload = (typeof workloads)[number];
 
 const builtInNames = ["etcd", "ZooKeeper", "Redis", "Redis-shared", "Java"] as const;
@@ -74,6 +74,7 @@ Benchmarks a real cluster: three nodes of the current build on 127.0.0.1, with e
                           W8   failover with many connected clients
                           W9   800 watchers at 500 changes per second
                           W10  memory under minutes of load from 64 clients
+                          W11  sustained cycles and hand-offs, with each system's real client library
   --clients 1,16,64,256 client counts for W1a
   --rounds N            windows of each kind in W1a, W2 and W3, alternating with those of --beside; also the
                         rounds of W5, which runs 2N-1 of them on a single node
@@ -92,6 +93,7 @@ Benchmarks a real cluster: three nodes of the current build on 127.0.0.1, with e
   --out FILE            result file (default test/.artifacts/bench-result.json); the tables in the manual are generated from
                         the files in test/tools/bench/results
   --data DIR            parent of the data directories, which selects the disk under test (default: temporary directory)
+  --sync-delay MS       add this to every fsync and fdatasync of every system; needs Linux 5.19 and a C compiler
   --beside NAME         measure etcd, ZooKeeper, Redis, Redis-shared (one connection for all clients) or Java (Holdfast with
                         its Java client) in the same run, in alternating windows; repeatable; reports the Debian packages to
                         install if any are missing
@@ -198,6 +200,8 @@ function parse(args: readonly string[]) {
         cases: { type: "string" },
         checkout: { type: "string" },
         out: { type: "string", default: "test/.artifacts/bench-result.json" },
+        // `cli.mjs` has already applied it.
+        "sync-delay": { type: "string" },
         data: { type: "string" },
         beside: { type: "string", multiple: true, default: [] },
       },

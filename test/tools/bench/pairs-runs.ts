@@ -140,6 +140,8 @@ export function formatWindow(row: {
 export interface WindowPlan {
   readonly clients: number;
   readonly via: Via;
+  /** Defaults to this build's. */
+  readonly library?: string | undefined;
   readonly round: number;
   readonly warmupMs: number;
   readonly windowMs: number;
@@ -160,7 +162,7 @@ export async function measureWindow(
   const spec: PairsSpec = {
     work: "pairs",
     via,
-    library: libraryUrl,
+    library: plan.library ?? libraryUrl,
     endpoint,
     clients,
     warmupMs,

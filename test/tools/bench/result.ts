@@ -36,6 +36,14 @@ export interface BenchResult {
   readonly million?: MillionResult;
   readonly years?: YearsResult;
   readonly sustained?: readonly SustainedRow[];
+  readonly libraries?: readonly LibraryRow[];
+}
+
+/** One window of W11. */
+export interface LibraryRow {
+  readonly load: string;
+  readonly system: string;
+  readonly perSecond: number;
 }
 
 /** Resident memory during one minute, summed over the nodes and their child processes. */
