@@ -183,6 +183,19 @@ it("every docs link in a message, comment or deployment file resolves to a page 
   expect(broken.map(([link]) => link)).toEqual([]);
 });
 
+// Installed alerts and programs keep their links after the source has changed. Only ever add to the list.
+it("every docs link in the alerts and messages of releases since 0.3.0 still resolves", () => {
+  const links = readFileSync(new URL("released-links.txt", import.meta.url), "utf8")
+    .trim()
+    .split("\n");
+  const broken = links.filter((link) => {
+    const [page = "", anchor] = link.split("#");
+    return !existsSync(join(root, page)) || (anchor !== undefined && !anchorsOf(page).has(anchor));
+  });
+
+  expect(broken).toEqual([]);
+});
+
 it("the index links to every page", () => {
   const index = readFileSync(join(root, "docs/README.md"), "utf8");
   const pagesBelow = manualPages.filter((page) => /^docs\/\w+\/[\w-]+\.md$/.test(page));

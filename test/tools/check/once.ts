@@ -1,5 +1,5 @@
 /**
- * Checks run-once jobs (docs/reference/run.md, "Run a job once"). A job with a recorded key never runs again.
+ * Checks run-once jobs (docs/reference/jobs.md, "Run a job once"). A job with a recorded key never runs again.
  * The recorded number never decreases. A job is skipped only if it has already succeeded. A job may run again
  * if its caller received no confirmation. The checker assumes that each lock is used either for keys or for
  * numbers. It also assumes that a lock's keys never exceed its storage limit.

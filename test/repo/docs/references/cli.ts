@@ -29,7 +29,7 @@ export const runVariables = {
     "With `--schedule`, the scheduled time that the run is for, such as `2027-01-04T03:00:00Z`.",
   HOLDFAST_RUNS: "Random markers by which runs recognize their processes.",
   HOLDFAST_SESSION: "The session ID. It is a secret: it can release the lock.",
-  HOLDFAST_RUN_SESSION: "The same, if run-owned.",
+  HOLDFAST_RUN_SESSION: "The session ID again, if a run opened the session. Nested runs read it.",
   HOLDFAST_ENDPOINTS: "The configured nodes, then the discovered ones.",
   HOLDFAST_OWNER: "The claim's owner.",
 };
