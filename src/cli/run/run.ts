@@ -26,9 +26,6 @@ const verifyIntervalMs = 5_000;
 /** Polling interval for detecting that an enclosing run has released the hold that this run relies on. */
 const coveredPollIntervalMs = 1_000;
 
-/** How often a monitored step shows that it is alive. */
-const stepRenewalMs = 1_000;
-
 /** Returns the report for a run that holds its lock, but fails before its command has started. */
 function reportBeforeStart(error: unknown, stopped: AbortSignal): JobReport {
   if (stopped.aborted) return { outcome: "terminated", cause: "signal" };
@@ -193,7 +190,6 @@ export class Run {
     const pollTimer = isPolling
       ? setInterval(poll, watchesSession ? verifyIntervalMs : coveredPollIntervalMs)
       : undefined;
-    const leaseTimer = setInterval(() => monitoring.attempt.renew(), stepRenewalMs);
     const end = await supervising
       .catch((error: unknown) => {
         // An error here is a bug in `run`. Nothing supervises the command any longer, so it must not
@@ -201,10 +197,7 @@ export class Run {
         group.signal("SIGKILL");
         throw error;
       })
-      .finally(() => {
-        clearInterval(pollTimer);
-        clearInterval(leaseTimer);
-      });
+      .finally(() => clearInterval(pollTimer));
     // After a success, nothing may delay its record.
     if (end.child?.code !== 0 || end.cause !== undefined) monitoring.error = await this.#endStderr();
     this.#hasSurvivors = end.hasSurvivors;

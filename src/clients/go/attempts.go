@@ -4,10 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 )
 
 // errorBytesMax is how much of an error's message the cluster stores.
 const errorBytesMax = 2048
+
+// stepRenewal is how often a monitored step renews its lease. The cluster tells a parallel step from a retry by this sign of life.
+const stepRenewal = time.Second
 
 // attempt ties the report on some work to its start.
 type attempt struct {
@@ -44,8 +48,6 @@ func (a *attempt) announce(ctx context.Context, l *Lock, j job) (response, error
 		return response{}, errors.New("the cluster is older than 0.5.0")
 	}
 	timeout := startJobTimeout(c.nodes.timeout)
-	ctx, cancel := context.WithTimeout(ctx, timeout) // Also counts the time behind other requests.
-	defer cancel()
 	a.id = newID()
 	body := map[string]any{"attemptId": a.id, "step": c.isNamed(), "lock": l.firstLock()}
 	if j.schedule != nil {
@@ -58,19 +60,38 @@ func (a *attempt) announce(ctx context.Context, l *Lock, j job) (response, error
 	}
 	if a.isMonitored && c.isNamed() {
 		// Without a lease, a killed step is noticed only when the hold ends.
-		if a.lease, _ = c.unnamed.open(ctx, l.session.ttl, defaultLabel()); a.lease != nil {
+		if a.lease = openStepLease(ctx, l.session, timeout); a.lease != nil {
 			body["leaseRef"] = a.lease.ref
 		}
 	}
+	ctx, cancel := context.WithTimeout(ctx, timeout) // Also counts the time behind other requests.
+	defer cancel()
 	started, err := l.postWithin(ctx, timeout, ":start-attempt", body)
 	if a.isConfirmed = err == nil; started.Code != "not-found" && started.Reason != "version" {
 		return started, err
 	}
 	a.id = ""
-	if l.spec.overdueAfter == nil || j.schedule != nil {
+	defer a.closeLease()
+	if l.spec.overdueAfter == nil {
 		return started, fmt.Errorf("a schedule requires nodes of 0.6.0 or later: %w", err)
 	}
 	return l.postWithin(ctx, timeout, ":start-job", map[string]any{"overdueAfterMs": body["overdueAfterMs"], "step": c.isNamed()})
+}
+
+// openStepLease returns nil if it fails. It has its own deadline, so that the attempt can still start without a lease.
+func openStepLease(ctx context.Context, holder *session, timeout time.Duration) *session {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	s, err := holder.client.unnamed.open(ctx, holder.ttl, defaultLabel())
+	if err != nil {
+		return nil
+	}
+	s.client.run(func() {
+		for sleep(s.ctx, stepRenewal) {
+			s.renewSoon()
+		}
+	})
+	return s
 }
 
 // end leaves the outcome for the release. A named holder's hold continues, so its outcome needs a request.
@@ -120,5 +141,6 @@ func (a *attempt) closeLease() {
 	if a.lease != nil {
 		a.lease.end(errReleasedAll)
 		_, _ = a.lease.request(context.Background(), request{method: "DELETE", path: "/v1/sessions/" + a.lease.id, timeout: closeTimeout})
+		a.lease = nil
 	}
 }

@@ -64,7 +64,8 @@ func (c *Client) once(ctx context.Context, name string, j job, work Work, option
 		state.isRecording = true
 		return j.recordWhileHeld(l)
 	}
-	l, err := c.Lock(ctx, name, forWork(options)...)
+	asJob := func(spec *claimSpec) { spec.isJob, spec.isScheduled = true, j.schedule != nil }
+	l, err := c.Lock(ctx, name, append(forWork(options), asJob)...)
 	if err != nil {
 		return false, err
 	}

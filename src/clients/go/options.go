@@ -129,6 +129,8 @@ type claimSpec struct {
 	overdueAfter *time.Duration
 	keepsError   bool
 	isForWork    bool
+	isJob        bool
+	isScheduled  bool
 	isCampaign   bool
 	begun        time.Time // When the call began.
 }
@@ -157,6 +159,9 @@ func newClaimSpec(resources []Resource, options []LockOption) (*claimSpec, error
 	}
 	if len(spec.metadata) > 0 {
 		spec.fields["metadata"] = spec.metadata
+	}
+	if spec.isCampaign || spec.isScheduled || spec.isJob && spec.overdueAfter != nil {
+		spec.newFields = map[string]any{"standby": true}
 	}
 	latest, _ := spec.fields["latest"].(string)
 	return spec, errors.Join(spec.checkOverdueAfter(), checkUTF8("name", spec.name), checkUTF8("key", latest), checkMetadata(spec.metadata))

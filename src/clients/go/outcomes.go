@@ -88,6 +88,8 @@ func (spec *claimSpec) checkOverdueAfter() error {
 	switch after := spec.overdueAfter; {
 	case after == nil:
 		return nil
+	case spec.isScheduled:
+		return invalid("With a Schedule, use DueWithin instead of OverdueAfter.")
 	case !spec.isForWork || !spec.resources[0].isLock() || spec.resources[0].Shared:
 		return invalid("OverdueAfter requires WithLock, Once or OnceNewer, and an exclusive lock.")
 	case *after < time.Second || *after > overdueAfterMax:

@@ -39,6 +39,29 @@ func TestJobsRunThroughANewFollowerOfAnOldLeader(t *testing.T) {
 	}
 }
 
+func TestAStepStartsAfterItsLeaseTimesOut(t *testing.T) {
+	t.Parallel()
+	var hasAcquired, hasStarted atomic.Bool
+	server := between(t, func(w http.ResponseWriter, r *http.Request, leader http.Handler) {
+		switch {
+		case r.URL.Path == "/v1/claims":
+			hasAcquired.Store(true)
+		case r.URL.Path == "/v1/sessions" && hasAcquired.Load():
+			_, _ = io.ReadAll(r.Body)
+			<-r.Context().Done()
+			return
+		case strings.HasSuffix(r.URL.Path, ":start-attempt"):
+			hasStarted.Store(true)
+		}
+		leader.ServeHTTP(w, r)
+	})
+	client := newClient(t, Options{Endpoints: []string{server.URL}, As: t.Name(), Timeout: 5 * time.Second})
+	check(t, client.WithLock(background, t.Name(), func(context.Context, *Lock) error { return nil }, OverdueAfter(time.Hour)))
+	if !hasStarted.Load() {
+		t.Error("the step ran unmonitored")
+	}
+}
+
 func TestOverdueAfterIsValidatedLocally(t *testing.T) {
 	t.Parallel()
 	client := newClient(t, Options{})

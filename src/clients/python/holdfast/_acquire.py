@@ -168,7 +168,7 @@ class Acquisition:
             fields["onDisconnect"] = "keep"
             session.poller.expect(claim)
         sent = now()
-        newer = {"standby": True} if self._target.is_campaign else None
+        newer = {"standby": True} if self._target.is_standby else None
         status, body = session.nodes.request_with(
             newer, "POST", self._target.path, fields, session=session.id
         )

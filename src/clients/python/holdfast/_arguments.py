@@ -26,6 +26,7 @@ class Target(NamedTuple):
     names: list[str]
     lock_names: frozenset[str]  # Trimmed, and without semaphores.
     is_campaign: bool = False
+    is_standby: bool = False  # A long wait is expected, and raises no alert.
     overdue_after_ms: int | None = None  # Set for a monitored job.
     keeps_error: bool = False
     is_job: bool = False  # A `once` job starts its attempt itself, once it has its guard lock.

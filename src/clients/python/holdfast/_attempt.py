@@ -18,6 +18,7 @@ from ._session import Session
 
 _ERROR_LENGTH_MAX = 2048
 _RETRY_SECONDS = 0.2
+_STEP_RENEWAL_SECONDS = 1.0  # The cluster tells a parallel step from a retry by this sign of life.
 
 
 class Attempt:
@@ -54,7 +55,7 @@ class Attempt:
         self._id, is_step = str(uuid.uuid4()), not self._claim.is_own
         body = {**fields, "attemptId": self._id, "step": is_step, "lock": self._target.name}
         if is_step and self._is_monitored:
-            self._lease = runtime.open_sibling(self._session)
+            self._lease = runtime.open_sibling(self._session, _STEP_RENEWAL_SECONDS)
         if self._lease is not None:
             body["leaseRef"] = self._lease.ref
         status, view = self._post("start-attempt", body)
@@ -63,7 +64,8 @@ class Attempt:
         if status != 404 and view.get("reason") != "version":
             return expect_success((status, view))
         self._id = None
-        if "overdueAfterMs" not in fields or "schedule" in fields:
+        self._close_lease()
+        if "overdueAfterMs" not in fields:
             raise HoldfastError("config-conflict", "a schedule requires nodes of 0.6.0 or later")
         return expect_success(
             self._post("start-job", {"overdueAfterMs": fields["overdueAfterMs"], "step": is_step})
@@ -90,8 +92,7 @@ class Attempt:
             while not session.report(claim.id, body) and self._is_monitored and not session.loss_of(claim):
                 time.sleep(_RETRY_SECONDS)
                 submitted_at.set(math.inf)  # An earlier timeout must not fail the retry.
-            if self._lease is not None and not self._lease.is_over:
-                self._lease.close()
+            self._close_lease()
         finally:
             self.abandon()
 
@@ -101,6 +102,10 @@ class Attempt:
             self.report(outcome)
         elif self._id is not None and self._session.give_up(self._claim, outcome):
             self._session.release(self._claim.id)
+
+    def _close_lease(self) -> None:
+        if self._lease is not None and not self._lease.is_over:
+            self._lease.close()
 
     def abandon(self) -> None:
         """Ends the lease without blocking. An attempt that has not reported is then lost."""

@@ -196,7 +196,7 @@ class Holdfast:
             overdue_after=overdue_after,
             keep_error=keep_error,
         )
-        lock._state.target = lock._state.target._replace(is_job=True)
+        lock._state.target = job.target_from(lock._state.target)
         with lock as hold, contextlib.ExitStack() as stack:
             if self._name is not None:
                 hold._depend_on(stack.enter_context(self._guard(hold, wait, started)))
@@ -225,7 +225,7 @@ class Holdfast:
             overdue_after=overdue_after,
             keep_error=keep_error,
         )
-        lock._state.target = lock._state.target._replace(is_job=True)
+        lock._state.target = job.target_from(lock._state.target)
         async with TermJob() as term_job, lock as hold, contextlib.AsyncExitStack() as stack:
             if self._name is not None:
                 hold._depend_on(await stack.enter_async_context(self._guard(hold, wait, started)))
@@ -466,7 +466,7 @@ class Holdfast:
         check_type("value", value, str, "a string")
         fields = {"metadata": None if value is None else {"value": value}}
         target = lock_target(normalize("name", name), False, fields)
-        return self._create(target._replace(is_campaign=True), None)
+        return self._create(target._replace(is_campaign=True, is_standby=True), None)
 
     def _end_of_call(self) -> threading.Event:
         """Returns the event after which the caller gets no more service. Nested calls outlast a drain."""

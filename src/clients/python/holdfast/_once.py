@@ -11,7 +11,7 @@ import math
 import time
 from typing import Generic, TypeVar
 
-from ._arguments import Duration, check_type, lock_path, milliseconds, without_none
+from ._arguments import Duration, Target, check_type, lock_path, milliseconds, without_none
 from ._attempt import Attempt
 from ._concurrency import submitted_at
 from ._errors import HoldfastError, Json, NotRecorded, expect_success
@@ -57,6 +57,13 @@ class Job:
         self._note = "" if self._schedule else str(key)
         self._attempt_fields: Json = {}
         self._number = key if isinstance(key, int) else None
+
+    def target_from(self, target: Target) -> Target:
+        """The spare instances of a monitored job wait as standbys."""
+        is_scheduled, has_deadline = self._schedule is not None, target.overdue_after_ms is not None
+        if is_scheduled and has_deadline:
+            raise ValueError("with a Schedule, use due_within instead of overdue_after")
+        return target._replace(is_job=True, is_standby=is_scheduled or has_deadline)
 
     def is_due(self, hold: Hold) -> bool:
         """If the job is due, also reserves the space to record its success."""

@@ -94,11 +94,11 @@ class Runtime:
             raise closed_error()
         return session
 
-    def open_sibling(self, session: Session) -> Session | None:
+    def open_sibling(self, session: Session, renewal_seconds_max: float) -> Session | None:
         """Tries to open a private session with the same TTL, which the caller must close."""
         fields = {"ttlMs": session.ttl_ms, "label": host_label()}
         try:
-            return Session(self._nodes, fields, None, self._closed, StateReporter(None))
+            return Session(self._nodes, fields, None, self._closed, StateReporter(None), renewal_seconds_max)
         except HoldfastError:
             return None
 

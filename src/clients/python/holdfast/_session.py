@@ -45,7 +45,9 @@ class Session:
         name: str | None,
         client_closed: threading.Event,
         states: StateReporter,
+        renewal_seconds_max: float = math.inf,
     ) -> None:
+        self._renewal_seconds_max = renewal_seconds_max
         self.name, self._client_closed, self._states = name, client_closed, states
         self.id = named_session_id(name) if name else str(uuid.uuid4())
         self.end_reason: Loss | None = None
@@ -275,8 +277,11 @@ class Session:
                 self._history.wake_at = wake_at
                 self._mutex.wait(max(0.001, wake_at - now()))
 
+    def _seconds_until_renewal(self) -> float:
+        return min(max(0, self.lease.renew_at - now()), self._renewal_seconds_max)
+
     def _renew_until_over(self) -> None:
-        while not self._stop.wait(max(0, self.lease.renew_at - now())) and not self.is_over:
+        while not self._stop.wait(self._seconds_until_renewal()) and not self.is_over:
             try:
                 self._renew()
             except Exception:  # No failure ends the lease. Only the clock does.

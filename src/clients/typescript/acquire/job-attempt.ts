@@ -14,6 +14,9 @@ import type { ClientSession } from "../session/session.ts";
 import { randomHex } from "../transport/host.ts";
 import { type ApiResponse, viewOf } from "../values/responses.ts";
 
+/** How often a monitored step shows that it is alive. */
+const stepRenewalMs = 1_000;
+
 export interface AttemptPlan {
   readonly lock: string | undefined;
   readonly jobKey?: string | undefined;
@@ -34,7 +37,7 @@ export class JobAttempt {
   #id: string | undefined;
   #isConfirmed = false;
   #lease: ClientSession | undefined;
-  #renewing: Promise<unknown> | undefined;
+  #cancelRenewal: (() => void) | undefined;
 
   constructor(session: ClientSession, claimId: string, isStep: boolean) {
     this.#session = session;
@@ -55,6 +58,7 @@ export class JobAttempt {
     // Without a lease, a killed step is noticed only when the hold ends.
     if (step && (overdueAfterMs ?? schedule) !== undefined)
       this.#lease = await this.#session.openSibling(signal).catch(() => undefined);
+    this.#scheduleRenewal();
     const body = { ...plan, attemptId: this.#id, step, leaseRef: this.#lease?.ref };
     const response = await send({
       method: "POST",
@@ -88,14 +92,16 @@ export class JobAttempt {
   }
 
   /** Renews the lease early. The cluster tells a parallel step from a retry by this sign of life. */
-  renew(): void {
-    this.#renewing ??= this.#lease?.verify().finally(() => {
-      this.#renewing = undefined;
-    });
+  #scheduleRenewal(): void {
+    const lease = this.#lease;
+    if (lease === undefined || lease.isOver) return;
+    const renew = (): void => void lease.verify().then(() => this.#scheduleRenewal());
+    this.#cancelRenewal = lease.clock.host.after(stepRenewalMs, renew, true);
   }
 
   /** Ends the lease. An attempt that has not reported by now is lost. */
   async close(): Promise<void> {
+    this.#cancelRenewal?.();
     await this.#lease?.close();
   }
 }

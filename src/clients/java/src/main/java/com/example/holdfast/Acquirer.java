@@ -34,21 +34,27 @@ final class Acquirer {
 
   /** For a kind that runs a function, the caller must end the hold's entry after closing it. */
   Hold acquire(LockRequest request, Ownership ownership, Activity.Kind kind) throws InterruptedException {
+    return acquire(request, ownership, kind, kind == Activity.Kind.CAMPAIGN);
+  }
+
+  /** A standby's long wait raises no alert. */
+  Hold acquire(LockRequest request, Ownership ownership, Activity.Kind kind, boolean isStandby)
+      throws InterruptedException {
     if (Thread.interrupted()) {
       throw new InterruptedException();
     }
-    return acquire(request, ownership, kind, this::awaitOrCancel);
+    return acquire(request, ownership, kind, isStandby, this::awaitOrCancel);
   }
 
   Hold acquireUninterruptibly(LockRequest request, Ownership ownership) {
-    return acquire(request, ownership, Activity.Kind.LOCK,
+    return acquire(request, ownership, Activity.Kind.LOCK, false,
         (call, events) -> events.waiting(Threads.awaitUninterruptibly(call.queued)));
   }
 
   private <E extends Exception> Hold acquire(
-      LockRequest request, Ownership ownership, Activity.Kind kind, Wait<E> wait) throws E {
+      LockRequest request, Ownership ownership, Activity.Kind kind, boolean isStandby, Wait<E> wait) throws E {
     Events events = createEvents(request, kind);
-    Acquisition call = create(request, ownership, kind);
+    Acquisition call = create(request, ownership, kind, isStandby);
     Activity.Entry entry = sessions.cluster.activity.begin(kind, Thread.currentThread(), request);
     Hold hold = null;
     try {
@@ -69,7 +75,7 @@ final class Acquirer {
   AcquireFuture<Hold> acquireAsync(LockRequest request, Activity.Kind kind) {
     Events events = createEvents(request, kind);
     AcquireFuture<Hold> future = new AcquireFuture<>();
-    Acquisition call = create(request, Ownership.NONE, kind);
+    Acquisition call = create(request, Ownership.NONE, kind, kind == Activity.Kind.CAMPAIGN);
     Activity.Entry entry = sessions.cluster.activity.begin(kind, null, request);
     Recovery.Participant caller = why -> {
       if (call.result.isDone()) { // The failure may be that of the callback that would have completed the future.
@@ -106,12 +112,12 @@ final class Acquirer {
     return new Events(listeners.get(), waitFailedListener, calls, request);
   }
 
-  private Acquisition create(LockRequest request, Ownership ownership, Activity.Kind kind) {
+  private Acquisition create(LockRequest request, Ownership ownership, Activity.Kind kind, boolean isStandby) {
     if (request.overdueAfterMs > 0 && kind != Activity.Kind.FUNCTION) {
       throw new IllegalArgumentException("overdueAfter() requires withLock, withLockAsync, once or onceNewer.");
     }
     Acquisition call = new Acquisition(sessions, request, ownership, ownership == Ownership.NONE ? null : owners.get());
-    call.isStandby = kind == Activity.Kind.CAMPAIGN;
+    call.isStandby = isStandby;
     return call;
   }
 

@@ -74,8 +74,9 @@ final class Attempt {
       return response;
     }
     id = null;
+    closeLease();
     String message = "A schedule requires nodes of 0.6.0 or later.";
-    return overdueAfterMs > 0 && !fields.containsKey("schedule")
+    return overdueAfterMs > 0
         ? hold.post(":start-job", Map.of("overdueAfterMs", overdueAfterMs, "step", isStep), timeoutMs)
         : Response.failed(new HoldfastException("config-conflict", "version", message, null));
   }
@@ -99,8 +100,13 @@ final class Attempt {
     } else if (delivery == Reports.Delivery.REQUEST && cluster.nodes.hasNewNode) {
       report(fields);
     }
+    closeLease();
+  }
+
+  private void closeLease() {
     if (lease != null) {
       lease.close();
+      lease = null;
     }
   }
 

@@ -210,6 +210,9 @@ public final class Holdfast implements AutoCloseable {
    */
   public <E extends Exception> boolean onceScheduled(LockRequest request, Schedule schedule, Job<E> job)
       throws E, InterruptedException {
+    if (request.overdueAfterMs > 0) {
+      throw new IllegalArgumentException("With a schedule, use dueWithin() instead of overdueAfter().");
+    }
     return run(new Once(schedule), request, job);
   }
 
@@ -373,7 +376,8 @@ public final class Holdfast implements AutoCloseable {
   /** {@code once} is null for other work. */
   private <T, E extends Exception> T runUnderHold(LockRequest request, Once once, Function<WorkRun, Work<T, E>> work)
       throws E, InterruptedException {
-    Hold hold = acquirer.acquire(request, Ownership.HOLD_AND_WAIT, Activity.Kind.FUNCTION);
+    boolean isStandby = once != null && once.isMonitored(request);
+    Hold hold = acquirer.acquire(request, Ownership.HOLD_AND_WAIT, Activity.Kind.FUNCTION, isStandby);
     try (hold) {
       WorkRun run = new WorkRun(hold);
       T result;

@@ -39,6 +39,10 @@ final class Once {
     isNumbered = true;
   }
 
+  boolean isMonitored(LockRequest request) {
+    return schedule != null || request.overdueAfterMs > 0;
+  }
+
   /** Returns true if the job ran. */
   <E extends Exception> boolean run(Hold hold, WorkRun run, Job<E> job) throws E, InterruptedException {
     String lock = hold.request.firstLock();

@@ -5,6 +5,9 @@ import java.util.Optional;
 
 /** A private session that shows that one step of a named holder is alive. Not for the loop. */
 final class StepLease {
+  /** The cluster tells a parallel step from a retry by this sign of life. */
+  private static final long RENEWAL_MS = 1_000;
+
   private final Session holder;
   private final Threads threads;
   private final Sessions sessions;
@@ -25,8 +28,21 @@ final class StepLease {
         sessions.stop(false);
         ref.complete(Optional.empty());
       });
-      sessions.live((opened, failure) -> ref.complete(Optional.ofNullable(opened).map(session -> session.ref)));
+      sessions.live((opened, failure) -> {
+        if (opened != null) {
+          scheduleRenewal(opened);
+        }
+        ref.complete(Optional.ofNullable(opened).map(session -> session.ref));
+      });
     }));
+  }
+
+  /** Runs on the loop. The timer ends with the session. */
+  private static void scheduleRenewal(Session session) {
+    session.scope.after(RENEWAL_MS, () -> {
+      session.renewSoon();
+      scheduleRenewal(session);
+    });
   }
 
   void close() {
