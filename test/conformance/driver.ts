@@ -27,8 +27,8 @@ export interface DriverCommand {
 export class Driver {
   features: readonly Feature[] = [];
   readonly events: Reply[] = [];
-  /** The responses that have an error, by request ID. */
-  readonly failures = new Map<number, Reply>();
+  /** The responses, by request ID. */
+  readonly replies = new Map<number, Reply>();
   /** Called for each event. */
   onEvent: ((event: Reply) => void) | undefined;
   hasExited = false;
@@ -68,7 +68,7 @@ export class Driver {
   }
 
   #settle(reply: Reply): void {
-    if (reply.error !== undefined) this.failures.set(reply.id, reply);
+    this.replies.set(reply.id, reply);
     this.#pending.get(reply.id)?.(reply);
     this.#pending.delete(reply.id);
   }

@@ -128,15 +128,14 @@ export class Scene {
     return this.until(`${count} waiters`, async () => (await this.operator.lock(name)).queueLength >= count);
   }
 
-  /** Fails at once if the call has failed without the event. */
+  /** Fails at once if the call has ended without the event. Only `lost` can follow a success. */
   untilEvent(client: Driver, call: { readonly id: number }, name: string): Promise<void> {
     return this.until(`the event "${name}"`, () => {
       if (client.eventsOf(call).some(({ event }) => event === name)) return true;
-      const failure = client.failures.get(call.id);
-      if (failure === undefined) return false;
-      throw new Error(
-        `the client failed before the event "${name}": ${failure.error}: ${failure["message"]}`,
-      );
+      const reply = client.replies.get(call.id);
+      if (reply === undefined || (reply.error === undefined && name === "lost")) return false;
+      if (reply.error === undefined) throw new Error(`the call returned without the event "${name}"`);
+      throw new Error(`the client failed before the event "${name}": ${reply.error}: ${reply["message"]}`);
     });
   }
 

@@ -1,7 +1,7 @@
 /** Each attempt of a job has one outcome, which is the same in every client. */
 import { expect } from "vitest";
-import type { Driver } from "../driver.ts";
-import { type Scenario, type Scene, shortTtlMs } from "../scene.ts";
+import { type Driver, succeeded } from "../driver.ts";
+import { longTtlMs, type Scenario, type Scene, shortTtlMs } from "../scene.ts";
 
 const monitored = { overdueAfterMs: 3_600_000 };
 
@@ -12,11 +12,25 @@ export function untilJobsAreSupported(scene: Scene): Promise<void> {
   });
 }
 
-async function runWork(scene: Scene, client: Driver, name: string, options: object): Promise<void> {
+async function runWork(
+  scene: Scene,
+  client: Driver,
+  name: string,
+  options: Readonly<Record<string, unknown>>,
+): Promise<void> {
   const call = client.send("work", { name: scene.name(name), ...options });
   await scene.untilEvent(client, call, "working");
   await client.call("resume", { hold: call.id });
-  await call.reply;
+  if (options["fails"] === true) expect(await call.reply, "the reply to failed work").toHaveProperty("error");
+  else await succeeded(call);
+}
+
+/** Starts a step of a named holder in a new process. */
+async function beginStep(scene: Scene, ttlMs: number, work: object) {
+  const { client, proxy } = await scene.client({ as: scene.name("pipeline"), ttlMs });
+  const call = client.send("work", { name: scene.name("job"), ...work });
+  await scene.untilEvent(client, call, "working");
+  return { client, proxy, call };
 }
 
 /** Compares the outcomes in the lock's history, oldest first, each as `outcome cause jobKey`. */
@@ -138,18 +152,11 @@ export const outcomes: readonly Scenario[] = [
     needs: ["outcomes", "named", "callbacks"],
     prepare: untilJobsAreSupported,
     async run(scene) {
-      const begin = async (work: object) => {
-        const { client } = await scene.client({ as: scene.name("pipeline"), ttlMs: shortTtlMs });
-        const call = client.send("work", { name: scene.name("job"), ...work });
-        await scene.untilEvent(client, call, "working");
-        return { client, call };
-      };
       const [killed, other] = await Promise.all([
-        begin({ via: "lock", ...monitored }),
-        begin({ via: "once" }),
+        beginStep(scene, shortTtlMs, { via: "lock", ...monitored }),
+        beginStep(scene, shortTtlMs, { via: "once" }),
       ]);
 
-      killed.call.reply.catch(() => undefined);
       killed.client.signal("SIGKILL");
       await other.client.call("resume", { hold: other.call.id });
       await scene.until("the step's loss", async () =>
@@ -158,6 +165,71 @@ export const outcomes: readonly Scenario[] = [
 
       expect(await jobsOf(scene)).toMatchObject([{ state: "failing", runs: [{ outcome: "lost" }] }]);
       expect(await scene.operator.heldUnder(scene.prefix)).toEqual([scene.name("job")]);
+    },
+  },
+  {
+    title: "renews a step's lease early, so that a later parallel step does not count as its retry",
+    needs: ["outcomes", "named", "callbacks"],
+    prepare: untilJobsAreSupported,
+    async run(scene) {
+      const killed = await beginStep(scene, longTtlMs, { via: "lock", ...monitored });
+      const later = await beginStep(scene, longTtlMs, { via: "lock", ...monitored });
+      // The first keepalive may have been in flight when the later step started.
+      for (const nth of ["first", "second"]) {
+        let isRenewed = false;
+        void killed.proxy.response(/"renewAfterMs"/).then(() => (isRenewed = true));
+        await scene.until(`the step's ${nth} keepalive`, () => isRenewed);
+      }
+
+      killed.client.signal("SIGKILL");
+      await later.client.call("resume", { hold: later.call.id });
+      await succeeded(later.call);
+      const { sessionRef } = await scene.operator.holderOf(scene.name("job"));
+      await scene.operator.request("POST", `sessions/${sessionRef}:kill`, { reason: "conformance" });
+
+      expect(await jobsOf(scene)).toMatchObject([{ state: "failing", lastOutcome: "lost" }]);
+    },
+  },
+  {
+    title: "waits as a standby only for a monitored job with a key",
+    needs: ["outcomes"],
+    prepare: untilJobsAreSupported,
+    async run(scene) {
+      const { client } = await scene.client();
+      const calls = {
+        monitored: { via: "once", ...monitored },
+        scheduled: { via: "once", schedule: "@daily" },
+        unmonitored: { via: "once" },
+        keyless: { via: "lock", ...monitored },
+      };
+      const standbys: string[] = [];
+
+      for (const [kind, work] of Object.entries(calls)) {
+        const name = scene.name(kind);
+        await scene.operator.compete(name);
+        client.send("work", { name, ...work });
+        await scene.untilQueued(name);
+        if ((await scene.operator.lock(name)).queue[0]?.standby === true) standbys.push(kind);
+      }
+
+      expect(standbys).toEqual(["monitored", "scheduled"]);
+    },
+  },
+  {
+    title: "rejects a schedule with overdueAfter before it waits for the lock",
+    needs: ["outcomes"],
+    async run(scene) {
+      const { client } = await scene.client();
+      const name = scene.name("job");
+      await scene.operator.compete(name);
+
+      const call = client.send("work", { name, via: "once", schedule: "@daily", ...monitored });
+      await scene.until("the rejection", async () => {
+        expect((await scene.operator.lock(name)).queue).toEqual([]);
+        return client.replies.has(call.id);
+      });
+
+      await expect(succeeded(call)).rejects.toThrow(/overdue.?after/i);
     },
   },
   {
