@@ -56,7 +56,7 @@ func TestAStepStartsAfterItsLeaseTimesOut(t *testing.T) {
 		leader.ServeHTTP(w, r)
 	})
 	client := newClient(t, Options{Endpoints: []string{server.URL}, As: t.Name(), Timeout: 5 * time.Second})
-	check(t, client.WithLock(background, t.Name(), func(context.Context, *Lock) error { return nil }, OverdueAfter(time.Hour)))
+	check(t, client.WithLock(background, "slow-lease", func(context.Context, *Lock) error { return nil }, OverdueAfter(time.Hour)))
 	if !hasStarted.Load() {
 		t.Error("the step ran unmonitored")
 	}
