@@ -590,11 +590,21 @@ const page = {
   limit: { type: "string", pattern: "^[0-9]{1,4}$", description: "Page size, 1 to 1000. Default: 100." },
 } as const;
 
-export const sessionListQuery = object(page);
+const contains = {
+  type: "string",
+  maxLength: 512,
+  description: "Matches the names that contain this text, in any case.",
+} as const;
+
+export const sessionListQuery = object({
+  ...page,
+  contains: { ...contains, description: "Matches the labels and refs that contain this text, in any case." },
+});
 
 export const lockListQuery = object({
   ...page,
   prefix: { type: "string", maxLength: 512, description: "Lock name prefix." },
+  contains,
   state: {
     type: "string",
     enum: ["free", "held", "delayed"],
@@ -616,6 +626,7 @@ export const noteListQuery = object({
 export const semaphoreListQuery = object({
   ...page,
   prefix: { type: "string", maxLength: 512, description: "Semaphore name prefix." },
+  contains,
 });
 
 export const sessionClaimsQuery = object({
@@ -703,6 +714,7 @@ export const historyStatsQuery = object({ ...historyFilters, limit: page.limit }
 
 export const historyQuery = object({
   ...historyFilters,
+  contains: { ...contains, description: `${contains.description} Members before 0.6.0 ignore it.` },
   latest: {
     type: "string",
     enum: ["true", "false"],
@@ -713,6 +725,13 @@ export const historyQuery = object({
 });
 
 export const jobListQuery = object({
+  name: { type: "string", maxLength: 512, description: "Matches only this job." },
+  contains,
+  state: {
+    type: "string",
+    enum: ["overdue", "failing", "running", "ok"],
+    description: "Filters `items` by state. `counts` still covers all states.",
+  },
   prefix: { type: "string", maxLength: 512, description: "Name prefix." },
   ...page,
 });

@@ -1,37 +1,14 @@
 /** Tests the status page in a real browser against a cluster of real processes. */
-import { accessSync, constants, readFileSync, writeFileSync } from "node:fs";
-import { delimiter, join } from "node:path";
-import axe from "axe-core";
-import { type Browser, chromium, type Page } from "playwright-core";
+import { readFileSync, writeFileSync } from "node:fs";
+import type { Browser, Page } from "playwright-core";
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest";
+import { audit, launchBrowser, program } from "../support/browser.ts";
 import { bodyOf, Cluster, type ClusterNode, eventually } from "../support/cluster.ts";
-
-const program = process.env["CHROMIUM"] || findChromium();
-
-function findChromium(): string | undefined {
-  const folders = (process.env["PATH"] ?? "").split(delimiter);
-  const names = ["chromium", "chromium-browser", "google-chrome", "chrome"];
-  return folders.flatMap((folder) => names.map((name) => join(folder, name))).find(isExecutable);
-}
-
-function isExecutable(path: string): boolean {
-  try {
-    accessSync(path, constants.X_OK);
-    return true;
-  } catch {
-    return false;
-  }
-}
 
 if (program === undefined)
   console.warn("Skipping the status page browser tests: run `apt-get install chromium`, or set CHROMIUM.");
 
 let browser: Browser;
-
-/** Disables the browser's own network traffic, so that it sends only the page's requests. */
-const offlineFlags = ["gpu", "quic", "background-networking", "component-update", "sync"].map(
-  (what) => `--disable-${what}`,
-);
 
 /** A page and the errors that the browser logged for it, excluding errors caused by a killed node. */
 interface WatchedPage {
@@ -79,7 +56,7 @@ const fitsViewport = "document.documentElement.scrollWidth <= document.documentE
 
 describe.skipIf(program === undefined)("the status page in a browser", () => {
   beforeAll(async () => {
-    browser = await chromium.launch({ executablePath: program as string, args: offlineFlags });
+    browser = await launchBrowser();
   });
 
   afterAll(() => browser.close());
@@ -193,7 +170,7 @@ describe.skipIf(program === undefined)("the status page in a browser", () => {
       }
       const { page, complaints } = await open(`${leader.url}/`, 390);
 
-      await page.getByRole("link", { name: "All locks" }).click();
+      await page.getByRole("link", { name: "Locks", exact: true }).click();
       await page.getByRole("table", { name: "Idle" }).getByRole("link", { name }).click();
       await page.getByRole("heading", { name }).waitFor();
       const details = page.locator(".details");
@@ -237,20 +214,19 @@ describe.skipIf(program === undefined)("the status page in a browser", () => {
         .getByRole("table", { name: "Most contended" })
         .getByRole("link", { name: "axe/busy" })
         .waitFor();
-      await page.evaluate(axe.source);
-      const audit =
-        "axe.run().then(({ violations }) => violations.map(({ id, nodes }) => [id, nodes[0].html]))";
 
       for (const [hash, heading, colorScheme] of [
         ["#find=axe%2F", "Timeline", "light"],
         ["#lock=axe%2Fbusy", "axe/busy", "dark"],
         ["#", "Members", "light"],
         ["#jobs", "Monitored jobs", "dark"],
+        ["#sessions", "Open sessions", "light"],
+        ["#cluster", "Limits", "dark"],
       ] as const) {
         await page.emulateMedia({ colorScheme });
         await page.evaluate(`location.hash = "${hash}"`);
         await page.getByRole("heading", { name: heading }).first().waitFor();
-        expect(await page.evaluate(audit), hash).toEqual([]);
+        expect(await audit(page), hash).toEqual([]);
       }
       await page.close();
       for (const id of sessions) await fetch(`${leader.url}/v1/sessions/${id}`, { method: "DELETE" });
@@ -260,7 +236,7 @@ describe.skipIf(program === undefined)("the status page in a browser", () => {
       const { page } = await open(`${follower.url}/`);
       await page.clock.install({ time: 0 });
       await page.clock.pauseAt(1_000);
-      const loaded = page.waitForResponse(/v1\/sessions/);
+      const loaded = page.waitForResponse(/v1\/semaphores/);
       await page.reload();
       await loaded;
       let requests = 0;
@@ -450,7 +426,7 @@ describe.skipIf(program === undefined)("the status page in a browser", () => {
     await page.getByRole("link", { name: "All 1,000 jobs" }).click();
     const names = new Set<string>();
     for (let pages = 1; pages <= 10; pages++) {
-      const shown = () => rows.locator("td:first-child a").allTextContents();
+      const shown = () => rows.locator("a.name").allTextContents();
       await expect.poll(async () => (await shown()).filter((name) => !names.has(name)).length).toBe(100);
       for (const name of await shown()) names.add(name);
       expect(await page.evaluate(fitsViewport)).toBe(true);
@@ -527,6 +503,21 @@ describe.skipIf(program === undefined)("the status page in a browser", () => {
       await page.reload();
       await field.waitFor();
       expect(await page.content()).not.toContain("secret/name");
+      await page.close();
+    });
+
+    it("keeps the token for the tab if the user chooses so, until the user removes it", async () => {
+      const { page } = await open(`${cluster.urls[0]}/#all&contains=NAME`);
+      await page.getByLabel("Keep the token").check();
+      await page.locator("#secret").fill(token);
+      await page.keyboard.press("Enter");
+
+      await page.reload();
+
+      await page.getByRole("link", { name: "secret/name" }).first().waitFor();
+      await page.getByRole("button", { name: "Forget token" }).click();
+      await page.locator("#secret").waitFor();
+      expect(await page.evaluate("sessionStorage.length")).toBe(0);
       await page.close();
     });
 

@@ -151,6 +151,8 @@ export interface PageRow {
   readonly key: string;
   readonly isBad?: boolean;
   readonly isSelected?: boolean;
+  /** A directory's heading has one cell. The rows in that directory are indented. */
+  readonly level?: "directory" | "nested";
   readonly cells: readonly Child[];
 }
 
@@ -181,14 +183,17 @@ export function table(
           part(
             "tbody",
             {},
-            rows.map(({ key, isBad, isSelected, cells }) =>
+            rows.map(({ key, isBad, isSelected, level, cells }) =>
               part(
                 "tr",
                 {
                   "data-key": key,
+                  "data-level": level,
                   class: isBad === true ? "bad" : isSelected === true ? "selected" : undefined,
                 },
-                cells.map((cell) => part("td", {}, cell)),
+                cells.map((cell) =>
+                  part("td", { colspan: level === "directory" ? `${head.length}` : undefined }, cell),
+                ),
               ),
             ),
           ),

@@ -6,6 +6,7 @@ import type {
   PermitHolderView,
   SessionView,
 } from "../../../api/types.ts";
+import { explanationPanel } from "./attention.ts";
 import {
   heading,
   leaseOf,
@@ -21,8 +22,11 @@ import {
   tokenBadge,
   under,
 } from "./components.ts";
+import { explainName, type NameFacts } from "./explain.ts";
+import { type ExplanationClock, operandOf } from "./explanation.ts";
 import { counted, duration, number, untrustedText } from "./format.ts";
-import { itemName, type NamedView } from "./model.ts";
+import { attemptsTable } from "./jobs.ts";
+import { itemName } from "./model.ts";
 import { localTime } from "./time-axis.ts";
 import { type Child, part, type Tree } from "./vdom.ts";
 
@@ -31,20 +35,27 @@ import { type Child, part, type Tree } from "./vdom.ts";
  * if the caller is not allowed to revoke holds.
  */
 export function namePage(
-  item: NamedView,
-  changes?: readonly FeedEventView[],
-  revokeStatus?: string,
-  { timeline, zone = "UTC" }: { readonly timeline?: Child; readonly zone?: string } = {},
+  { item, job, changes }: NameFacts & { readonly changes?: readonly FeedEventView[] | undefined },
+  revokeStatus: string | undefined,
+  {
+    timeline,
+    zone,
+    clock,
+  }: { readonly timeline: Child; readonly zone: string; readonly clock: ExplanationClock },
 ): Child {
+  const explanation = explainName({ item, job }, clock);
   const { holders, queue = [], queueLength } = item;
   const [first] = holders;
   const many = manyHolders(item);
   const waits = holders.some(({ waitsFor }) => waitsFor !== undefined);
   return [
     heading(itemName(item)),
+    explanationPanel(explanation),
+    job && attemptsTable(job, clock),
     part(
       "p",
       { class: "state" },
+      "lock" in item ? "Lock: " : "Semaphore: ",
       part("b", {}, stateOf(item)),
       `, ${queueLength === 0 ? "no waiters" : `${number(queueLength)} waiting`}`,
     ),
@@ -59,29 +70,31 @@ export function namePage(
           part("ul", { class: "chain" }, holders.map(holderItem)),
         )
       : undefined,
-    part(
-      "div",
-      { class: "columns" },
-      table(
-        many === undefined ? "Held by" : `Held by ${many} (showing ${holders.length})`,
-        ["Session", "Held for"],
-        holders.map(holderRow),
-        "No holders.",
-      ),
-      table(
-        queueLength > queue.length ? `Queue (first ${queue.length} of ${number(queueLength)})` : "Queue",
-        ["Session", "Waited", "Requested"],
-        queue.map((waiting, at) => ({
-          key: waiting.claimId,
-          cells: [
-            [`${at + 1}. `, sessionLink(waiting), under(ownerLabel(waiting))],
-            duration(waiting.waitedMs),
-            "mode" in waiting ? waiting.mode : counted(waiting.permits, "permit"),
-          ],
-        })),
-        "No waiters.",
-      ),
-    ),
+    holders.length + queueLength === 0
+      ? undefined
+      : part(
+          "div",
+          { class: "columns" },
+          table(
+            many === undefined ? "Held by" : `Held by ${many} (showing ${holders.length})`,
+            ["Session", "Held for"],
+            holders.map(holderRow),
+            "No holders.",
+          ),
+          table(
+            queueLength > queue.length ? `Queue (first ${queue.length} of ${number(queueLength)})` : "Queue",
+            ["Session", "Waited", "Requested"],
+            queue.map((waiting, at) => ({
+              key: waiting.claimId,
+              cells: [
+                [`${at + 1}. `, sessionLink(waiting), under(ownerLabel(waiting))],
+                duration(waiting.waitedMs),
+                "mode" in waiting ? waiting.mode : counted(waiting.permits, "permit"),
+              ],
+            })),
+            "No waiters.",
+          ),
+        ),
     timeline,
     changes &&
       table(
@@ -90,15 +103,15 @@ export function namePage(
         changes.map((change) => changeRow(change, zone)),
         "No recent events on this node.",
       ),
-    first && howToRevoke(itemName(item)),
+    first && explanation.steps.length === 0 ? howToRevoke(itemName(item)) : undefined,
     first && holders.length === 1 && revokeStatus !== undefined ? revokeForm(first, revokeStatus) : undefined,
   ];
 }
 
 function howToRevoke(name: string): Tree {
   return advice(
-    "Contact its owner first. This command revokes the lock after a five-minute grace period:",
-    `holdfast revoke ${shellWord(name)} --in 5m --reason "…"`,
+    "It may be alive, so contact its owner first. This command revokes the lock after a five-minute grace period:",
+    `holdfast revoke ${operandOf(name)} --in 5m --reason "…"`,
   );
 }
 
@@ -118,14 +131,9 @@ function revokeForm(holder: HolderView, revokeStatus: string): Tree {
   );
 }
 
-/** Quotes the name as a single shell word, if necessary. */
-function shellWord(name: string): string {
-  return /^[\w@%+=:,./]+$/.test(name) ? name : `'${name.replaceAll("'", `'\\''`)}'`;
-}
-
 function howToKill(ref: string): Tree {
   return advice(
-    "Contact its owner first. This command kills the session; its locks become available when its lease expires:",
+    "It may be alive, so contact its owner first. This command kills the session; its locks become available when its lease expires:",
     `holdfast session kill ${ref} --reason "…"`,
   );
 }

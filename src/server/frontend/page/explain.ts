@@ -85,19 +85,24 @@ function explainCluster(cluster: ClusterView): Explanation {
 /** The same threshold as that of `HoldfastMemoryFills`. */
 const nearlyFull = 0.75;
 
-function explainLimits({ counts, settings = {}, memory }: ClusterView): readonly Explanation[] {
+interface LimitUse {
+  readonly name: string;
+  readonly title: string;
+  /** Undefined if the node does not report it to this caller. */
+  readonly used: number | undefined;
+  readonly max: number | undefined;
+  readonly steps: readonly NextStep[];
+}
+
+export function limitUseOf({ counts, settings = {}, memory }: ClusterView): readonly LimitUse[] {
   const stateBytes = Object.entries(memory?.kinds ?? {}).reduce(
     (sum, [kind, bytes]) => sum + (kind === "reclaimable" ? 0 : bytes),
     0,
   );
-  const largest = (memory?.consumers ?? []).map(
-    ({ name, bytes }) => `${name} (${number(Math.ceil(bytes / 1_024))} KiB)`,
-  );
-  const details = those(largest.length > 0 && `The largest consumers, by access token: ${listed(largest)}.`);
   const leak = leakStep(memory?.consumers[0]?.name);
   const more = { text: "If the use is legitimate, give every node more memory." };
   const notes = { text: "Remove the notes that are no longer needed.", command: "holdfast notes ls" };
-  const ofSetting = (name: string, used: number) => {
+  const ofSetting = (name: string, used: number): LimitUse => {
     const raise = {
       text: "If the use is legitimate, raise the limit.",
       command: `holdfast cluster settings set ${name} ${2 * (settings[name] ?? 0)}`,
@@ -135,7 +140,15 @@ function explainLimits({ counts, settings = {}, memory }: ClusterView): readonly
     ofSetting("sessions", counts.sessions),
     ofSetting("claims", counts.claimsHeld + counts.claimsWaiting + (counts.notes ?? 0)),
     ofSetting("semaphores", counts.semaphores),
-  ].flatMap(({ name, title, used = 0, max = 0, steps }): readonly Explanation[] => {
+  ];
+}
+
+function explainLimits(cluster: ClusterView): readonly Explanation[] {
+  const largest = (cluster.memory?.consumers ?? []).map(
+    ({ name, bytes }) => `${name} (${number(Math.ceil(bytes / 1_024))} KiB)`,
+  );
+  const details = those(largest.length > 0 && `The largest consumers, by access token: ${listed(largest)}.`);
+  return limitUseOf(cluster).flatMap(({ name, title, used = 0, max = 0, steps }): readonly Explanation[] => {
     if (max === 0 || used <= nearlyFull * max) return [];
     const summary = `${title} is ${Math.floor((100 * used) / max)}% used. When it is full, new work is rejected.`;
     return [

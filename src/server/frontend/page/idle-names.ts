@@ -2,14 +2,15 @@
 import { type Bar, finishedBars } from "./bars.ts";
 import { nameLink, type PageRow, table, under } from "./components.ts";
 import { untrustedText } from "./format.ts";
+import { isInList, type ListLocation } from "./location.ts";
 import { itemName, type NamesContent } from "./model.ts";
 import { localTime } from "./time-axis.ts";
 import { clientOf, endingOf } from "./timeline.ts";
 import type { VirtualElement } from "./vdom.ts";
 
 export function idleTable(
-  { items, cursor, noted = [], latest = [] }: NamesContent,
-  prefix: string,
+  { items, cursor, isAll, noted = [], latest = [] }: NamesContent,
+  location: ListLocation,
   zone: string,
 ): VirtualElement {
   const inUse = new Set(items.map(itemName));
@@ -25,9 +26,10 @@ export function idleTable(
   const lastListed = cursor && items.findLast((item) => "lock" in item)?.lock;
   const isIdle = (name: string): boolean =>
     !inUse.has(name) && (lastListed === undefined || name < lastListed);
-  const idle = names.filter((name) => name.startsWith(prefix) && isIdle(name)).sort();
+  const idle = names.filter((name) => isInList(location, name) && isIdle(name)).sort();
   const rows = idle.map((name) => rowOf(name, lastBars.get(name), notes.get(name), zone));
-  return table("Idle", ["Name", "Last used"], rows, "No other name has a history or a note.");
+  const none = isAll ? "No other name has a history or a note." : "Narrow the list to see its idle names.";
+  return table(isAll ? "Idle" : "Idle (incomplete)", ["Name", "Last used"], rows, none);
 }
 
 function rowOf(name: string, last: Bar | undefined, note: string | undefined, zone: string): PageRow {

@@ -1,26 +1,61 @@
-/** Renders the table of monitored jobs, each with a strip of its recent runs. Pure. */
+/** Renders the list of monitored jobs, each with a strip of its recent runs, and one job's attempts. Pure. */
 import type { JobRunView, JobsView, JobView } from "../../../api/types.ts";
 import { nameLink, type PageRow, table, under } from "./components.ts";
-import { counted, duration, number } from "./format.ts";
-import { hashOf } from "./location.ts";
+import { endOf } from "./explain-job.ts";
+import { type ExplanationClock, those } from "./explanation.ts";
+import { counted, duration, number, untrustedText } from "./format.ts";
+import { groupedRows, listHeading, pager } from "./lists.ts";
+import { hashOf, type ListLocation } from "./location.ts";
 import { type Child, part, type Tree } from "./vdom.ts";
 
-/** `more` is the link under a truncated table. `nowMs` defaults to the time of the response. */
-export function jobsTable(jobs: JobsView, more: "all" | "next", nowMs = Date.parse(jobs.at)): Tree {
-  const { items, counts, cursor } = jobs;
-  const total = counts.overdue + counts.failing + counts.running + counts.ok;
+export function jobsPage(jobs: JobsView, location: ListLocation, nowMs: number): Child {
+  const rows = jobs.items.map((job) => rowOf(job, nowMs));
+  const isFiltered = location.text || location.contains || location.state;
+  const none = isFiltered ? "No job matches." : "No job is monitored. Add --schedule to holdfast run.";
+  return [
+    listHeading("Monitored jobs", location, jobs.counts),
+    tableOf(jobs, groupedRows(rows, location), none),
+    pager(location, jobs.cursor, "More jobs"),
+  ];
+}
+
+/** The first jobs of the list at `all`, on another page. */
+export function firstJobs(jobs: JobsView | undefined, all: ListLocation<"jobs">, nowMs: number): Child {
+  if (jobs === undefined || jobs.items.length === 0) return undefined;
+  const total = Object.values(jobs.counts).reduce((sum, count) => sum + count);
+  const rows = jobs.items.map((job) => rowOf(job, nowMs));
+  const link = part("a", { href: hashOf(all) }, `All ${counted(total, "job")}`);
+  return [tableOf(jobs, rows, ""), jobs.cursor && part("p", { class: "pager" }, link)];
+}
+
+function tableOf({ counts }: JobsView, rows: readonly PageRow[], none: string): Tree {
   const problems = (["overdue", "failing"] as const).filter((state) => counts[state] > 0);
   const summary = problems.map((state) => `${number(counts[state])} ${state}`).join(", ");
-  const rows = items.map((job) => rowOf(job, nowMs));
-  const none = "No job is monitored. Add --overdue-after to holdfast run.";
-  const [location, text] =
-    more === "all" ? [undefined, `All ${counted(total, "job")}`] : [cursor, "More jobs"];
+  const title = summary === "" ? "Jobs" : `Jobs: ${summary}`;
   return part(
     "div",
-    { class: "jobs" },
-    table(summary === "" ? "Jobs" : `Jobs: ${summary}`, ["Job", "Last success", "Recent runs"], rows, none),
-    cursor && part("p", {}, part("a", { href: hashOf({ kind: "jobs", cursor: location }) }, text)),
+    { class: "jobs dense" },
+    table(title, ["Job", "Last success", "Recent runs"], rows, none),
   );
+}
+
+export function attemptsTable({ runs }: JobView, { formatTime }: ExplanationClock): Tree {
+  const max = `${Math.max(1, ...runs.map(({ durationMs }) => durationMs))}`;
+  const rows = runs.map((run): PageRow => {
+    const { startedAt, host, jobKey, manual, durationMs, outcome } = run;
+    const words = those(manual && "manual run", endOf(run), host && `on ${host}`, jobKey && `for ${jobKey}`);
+    const bar = part("progress", { max, value: `${durationMs}`, "aria-hidden": "true" });
+    return {
+      key: startedAt,
+      isBad: outcome !== "succeeded",
+      cells: [
+        [formatTime(Date.parse(startedAt)), under(untrustedText(words.join(" ")))],
+        [bar, duration(durationMs)],
+      ],
+    };
+  });
+  const none = "No attempt has ended yet.";
+  return part("div", { class: "dense" }, table("Recent attempts", ["Started", "Duration"], rows, none));
 }
 
 function rowOf(job: JobView, nowMs: number): PageRow {

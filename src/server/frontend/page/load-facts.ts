@@ -15,7 +15,10 @@ export type ReadView = <View extends object>(
 /** Of jobs, and of locks. */
 const listedMax = 10;
 
-export async function loadAttentionFacts(read: ReadView, cluster: ClusterView): Promise<AttentionFacts> {
+export async function loadAttentionFacts(
+  read: ReadView,
+  cluster: ClusterView,
+): Promise<AttentionFacts & { readonly oldest: OldestView | undefined }> {
   const [jobs, oldest] = await Promise.all([
     read<JobsView>("v1/jobs", { limit: `${listedMax}` }),
     read<OldestView>("v1/oldest", { limit: "100" }),
@@ -35,5 +38,5 @@ export async function loadAttentionFacts(read: ReadView, cluster: ClusterView): 
   // A list has neither the holders' leases nor the hand-backs.
   const names = await Promise.all(paths.slice(0, listedMax).map((path) => read<NamedView>(path)));
   const omitted = those(paths.length > listedMax && "More locks have long waits or are blocked.");
-  return { cluster, jobs, names: those(...names), omitted };
+  return { cluster, jobs, oldest, names: those(...names), omitted };
 }

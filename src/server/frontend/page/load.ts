@@ -12,13 +12,13 @@ import type {
   JobsView,
   ListView,
   LockView,
-  OldestView,
   SemaphoreView,
   SessionView,
   WhoamiView,
 } from "../../../api/types.ts";
 import { contentionRange } from "./contention.ts";
-import type { PageLocation, TimeRange } from "./location.ts";
+import { loadAttentionFacts, type ReadView } from "./load-facts.ts";
+import type { ListLocation, PageLocation, TimeRange } from "./location.ts";
 import {
   itemName,
   type NamedView,
@@ -32,14 +32,14 @@ import {
 /** Sends a GET request for the path. Rejects if there is no response. */
 export type HttpGet = (path: string) => Promise<{ readonly status: number; readonly body: unknown }>;
 
-/** Maximum number of search results, and of sessions in the overview. */
+/** Maximum number of rows on one page of a list. */
 const itemsMax = 100;
 /** Maximum number of recent changes shown for a lock or semaphore. */
 const changesMax = 10;
 /** Maximum number of finished claims in a timeline. */
 const claimsMax = 200;
 const contendedMax = 5;
-const overviewJobsMax = 8;
+const foundJobsMax = 8;
 
 /**
  * Loads the data for one page location. Rejects with PageLoadError if the node does not return the cluster
@@ -54,9 +54,10 @@ export async function loadPageData(get: HttpGet, location: PageLocation): Promis
   const isReader = readable.length > 0;
   const mayReadAll = readable.some(({ names }) => names === "*");
   const seen: Omit<PageData, "found"> = { location, cluster, isReader };
+  if (location.kind === "cluster") return { ...seen, found: { kind: "cluster" } };
   if (!isReader) return { ...seen, found: { kind: "nothing", why: "Viewing locks requires the read role." } };
   const [found, history, stats] = await Promise.all([
-    find(get, location, mayReadAll).catch((error: unknown): PageContent => {
+    find(get, location, cluster, mayReadAll).catch((error: unknown): PageContent => {
       if (!(error instanceof PageLoadError)) throw error;
       return { kind: "nothing", why: explainError(error, location, cluster) };
     }),
@@ -86,7 +87,7 @@ function explainError(
   { kind }: PageLocation,
   { leader, members }: ClusterView,
 ): string {
-  if (kind === "overview" || kind === "find" || kind === "jobs")
+  if (kind === "overview" || kind === "find" || kind === "jobs" || kind === "sessions")
     return leader === undefined && status === 503 ? noLeaderContact : message;
   const url = members.find(({ role }) => role === "leader")?.http;
   const reason =
@@ -99,86 +100,105 @@ const noLeaderContact =
   "This node has had no contact with a leader since it started, so it cannot list locks yet. " +
   "They are stored on disk, and will reappear once a leader is elected.";
 
-async function find(get: HttpGet, location: PageLocation, mayReadAll: boolean): Promise<PageContent> {
+async function find(
+  get: HttpGet,
+  location: Exclude<PageLocation, { kind: "cluster" }>,
+  cluster: ClusterView,
+  mayReadAll: boolean,
+): Promise<PageContent> {
+  // For callers that cannot read all names, the API reports every session as unknown, whether or not it exists.
+  if (!mayReadAll && (location.kind === "session" || location.kind === "sessions"))
+    return { kind: "nothing", why: "Viewing sessions requires the read role for all names." };
   switch (location.kind) {
-    case "overview": {
-      const [jobs, oldest, semaphores, sessions] = await Promise.all([
-        // Behind a load balancer, a node of an older release may respond.
-        getIfAny<JobsView>(get, stale("v1/jobs", { limit: overviewJobsMax })),
-        mustGet<OldestView>(get, stale("v1/oldest", { limit: rowsMax })),
-        mustGet<ListView<SemaphoreView>>(get, stale("v1/semaphores", { limit: rowsMax })),
-        mayReadAll
-          ? mustGet<ListView<SessionView>>(get, stale("v1/sessions", { limit: itemsMax }))
-          : undefined,
-      ]);
-      const { held, waited, closed } = oldest;
-      return { kind: "overview", jobs, held, waited, closed, semaphores, sessions: sessions?.items };
-    }
-    case "jobs": {
-      const { cursor } = location;
-      const query = { limit: itemsMax, ...(cursor !== undefined && { cursor }) };
-      return { kind: "jobs", jobs: await mustGet<JobsView>(get, stale("v1/jobs", query)) };
-    }
+    case "overview":
+      return loadOverview(get, cluster);
+    case "jobs":
+      return { kind: "jobs", jobs: await mustGet(get, stale("v1/jobs", queryOf(location))) };
+    case "sessions":
+      return { kind: "sessions", sessions: await mustGet(get, stale("v1/sessions", queryOf(location))) };
     case "find":
-      return findNames(get, location.text, location.cursor);
+      return findNames(get, location);
     case "session": {
-      // For callers that cannot read all names, the API reports every session as unknown, whether or not it
-      // exists.
-      if (!mayReadAll)
-        return { kind: "nothing", why: "Viewing sessions requires the read role for all names." };
       const session = await getIfAny<SessionView>(get, stale(`v1/sessions/${location.ref}`, {}));
       if (session !== undefined) return { kind: "session", session };
       return { kind: "nothing", why: "This session has ended." };
     }
     default: {
       const { kind, name } = location;
-      const [item, last] = await Promise.all([
+      const [item, last, jobs] = await Promise.all([
         getIfAny<NamedView>(get, stale(`v1/${kind}s/${encodeURIComponent(name)}`, {})),
         get(`v1/changes?name=${encodeURIComponent(name)}&last=${changesMax}`),
+        getIfAny<JobsView>(get, stale("v1/jobs", { name })),
       ]);
       if (item === undefined) return { kind: "nothing", why: `No ${kind} with this name exists.` };
       return {
         kind: "name",
         item,
+        at: jobs?.at,
+        job: jobs?.items[0],
         changes: last.status === 200 ? mergeChanges(last.body as ChangesView) : undefined,
       };
     }
   }
 }
 
-/** A later page, which `cursor` selects, lists only locks in use. */
-async function findNames(get: HttpGet, prefix: string, cursor: string | undefined): Promise<NamesContent> {
-  const query = { prefix, limit: itemsMax };
-  if (cursor !== undefined) {
-    const page = await mustGet<ListView<LockView>>(get, stale("v1/locks", { ...query, cursor }));
-    return { kind: "names", items: page.items, isAll: true, cursor: page.cursor };
+async function loadOverview(get: HttpGet, cluster: ClusterView): Promise<PageContent> {
+  const read: ReadView = (path, query = {}) => getIfAny(get, stale(path, query));
+  const [{ oldest, ...attention }, semaphores] = await Promise.all([
+    loadAttentionFacts(read, cluster),
+    mustGet<ListView<SemaphoreView>>(get, stale("v1/semaphores", { limit: rowsMax })),
+  ]);
+  const first = (items: readonly NamedView[] = []): readonly NamedView[] => items.slice(0, rowsMax);
+  const [held, waited, closed] = [first(oldest?.held), first(oldest?.waited), first(oldest?.closed)];
+  return { kind: "overview", attention, jobs: attention.jobs, held, waited, closed, semaphores };
+}
+
+function queryOf({ text, contains, state, cursor }: ListLocation): Query {
+  return { prefix: text || undefined, contains, state, cursor, limit: itemsMax };
+}
+
+/** A later page, or a filter by state, has no semaphores and no history. */
+function hasOnlyLocks({ cursor, state }: ListLocation): boolean {
+  return (cursor ?? state) !== undefined;
+}
+
+async function findNames(get: HttpGet, location: ListLocation): Promise<NamesContent> {
+  const query = queryOf(location);
+  if (hasOnlyLocks(location)) {
+    const { items, cursor } = await mustGet<ListView<LockView>>(get, stale("v1/locks", query));
+    return { kind: "names", items, isAll: cursor === undefined, cursor };
   }
-  const [locks, semaphores, free, latest] = await Promise.all([
+  const [locks, semaphores, free, latest, jobs] = await Promise.all([
     mustGet<ListView<LockView>>(get, stale("v1/locks", query)),
     mustGet<ListView<SemaphoreView>>(get, stale("v1/semaphores", query)),
     mustGet<ListView<LockView>>(get, stale("v1/locks", { ...query, state: "free" })),
     getHistory(get, { ...query, latest: "true" }),
+    location.contains
+      ? mustGet<JobsView>(get, stale("v1/jobs", { ...query, limit: foundJobsMax }))
+      : undefined,
   ]);
   return {
     kind: "names",
     items: [...locks.items, ...semaphores.items].sort((a, b) => (itemName(a) < itemName(b) ? -1 : 1)),
-    isAll: [locks, semaphores, free, latest].every((list) => list?.cursor === undefined),
+    isAll: [locks, semaphores, free, latest].every((list) => list !== undefined && list.cursor === undefined),
     cursor: locks.cursor,
+    jobs,
     noted: free.items,
     latest: latest?.items ?? [],
   };
 }
 
 async function timelineHistory(get: HttpGet, location: PageLocation): Promise<HistoryView | undefined> {
-  if (location.kind === "overview" || location.kind === "session" || location.kind === "jobs")
-    return undefined;
-  if (location.kind === "find" && location.cursor !== undefined) return undefined;
-  const names = location.kind === "find" ? { prefix: location.text } : { name: location.name };
+  if (!("name" in location || (location.kind === "find" && !hasOnlyLocks(location)))) return undefined;
+  const names = location.kind === "find" ? queryOf(location) : { name: location.name };
   return getHistory(get, { ...names, ...periodOf(location.range), live: "true", limit: claimsMax });
 }
 
 async function contention(get: HttpGet, location: PageLocation): Promise<HistoryStatsView | undefined> {
-  if (location.kind !== "overview" && (location.kind !== "find" || location.cursor !== undefined))
+  if (
+    location.kind !== "overview" &&
+    (location.kind !== "find" || hasOnlyLocks(location) || location.contains)
+  )
     return undefined;
   const { text: prefix = "", range = contentionRange } = location.kind === "find" ? location : {};
   // The overview lists the current waits anyway, and refreshes too often to scan all locks.
@@ -210,15 +230,15 @@ function mergeChanges({ changes, revoked = [], notes = [] }: ChangesView): reado
   return [...changes, ...revoked, ...notes].sort((a, b) => a.revision - b.revision).reverse();
 }
 
-type Query = Readonly<Record<string, string | number>>;
+type Query = Readonly<Record<string, string | number | undefined>>;
 
 function stale(path: string, query: Query): string {
   return pathWith(path, { consistency: "stale", ...query });
 }
 
 function pathWith(path: string, query: Query): string {
-  const pairs = Object.entries(query);
-  return `${path}?${pairs.map(([name, value]) => `${name}=${encodeURIComponent(value)}`).join("&")}`;
+  const pairs = Object.entries(query).filter(([, value]) => value !== undefined);
+  return `${path}?${pairs.map(([name, value = ""]) => `${name}=${encodeURIComponent(value)}`).join("&")}`;
 }
 
 type GetResponse = Awaited<ReturnType<HttpGet>>;

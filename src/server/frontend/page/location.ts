@@ -4,42 +4,60 @@ import type { Span } from "./time-axis.ts";
 /** The period of a timeline. Without one, it shows the latest claims. */
 export type TimeRange = { readonly lastMs: number } | Span;
 
-export type TimelineLocation = (
-  | /**
-   * The names with the prefix `text`, which is empty for all names. `cursor` selects a later page of the
-   * locks in use.
-   */
-  { readonly kind: "find"; readonly text: string; readonly cursor?: string | undefined }
-  | { readonly kind: "lock" | "semaphore"; readonly name: string }
-) & { readonly range?: TimeRange | undefined };
+/** A list of locks (`find`), jobs or sessions. */
+export interface ListLocation<Kind = "find" | "jobs" | "sessions"> {
+  readonly kind: Kind;
+  /** The prefix of the names, which is empty for all names. */
+  readonly text: string;
+  /** The search field's text. */
+  readonly contains?: string | undefined;
+  readonly state?: string | undefined;
+  /** Selects a later page. */
+  readonly cursor?: string | undefined;
+  readonly range?: TimeRange | undefined;
+}
+
+export type TimelineLocation =
+  | ListLocation<"find">
+  | { readonly kind: "lock" | "semaphore"; readonly name: string; readonly range?: TimeRange | undefined };
 
 export type PageLocation =
   | { readonly kind: "overview" }
+  | { readonly kind: "cluster" }
   | TimelineLocation
-  | { readonly kind: "jobs"; readonly cursor?: string | undefined }
+  | ListLocation<"jobs">
+  | ListLocation<"sessions">
   | { readonly kind: "session"; readonly ref: string };
 
 export const overview: PageLocation = { kind: "overview" };
 
+const fragment =
+  /^#([a-z]+=?)(.*?)(?:&contains=([^&]+))?(?:&state=([a-z]+))?(?:&cursor=([^&]+))?(?:&range=([\d-]+))?$/s;
+
 /** Parses a URL fragment. `hash` may be any string, because users edit URLs. */
 export function parseLocation(hash: string): PageLocation {
-  const jobs = /^#jobs(?:&cursor=([\w-]+))?$/.exec(hash);
-  if (jobs !== null) return { kind: "jobs", cursor: jobs[1] };
-  const [, kind, written = "", cursor, period] =
-    /^#(all|find=|lock=|semaphore=|session=)(.*?)(?:&cursor=([^&]+))?(?:&range=([\d-]+))?$/s.exec(hash) ?? [];
+  const [, kind = "", written = "", contains, state, cursor, period] = fragment.exec(hash) ?? [];
   const text = decoded(written);
   const range = parseRange(period ?? "");
-  if ((text === "") !== (kind === "all")) return overview;
-  if (kind === "all" || kind === "find=")
-    return {
-      kind: "find",
-      text,
-      ...(cursor !== undefined && { cursor: decoded(cursor) }),
-      ...(range && { range }),
-    };
-  if (kind === "lock=" || kind === "semaphore=")
-    return { kind: kind === "lock=" ? "lock" : "semaphore", name: text, ...(range && { range }) };
-  return kind === "session=" && /^[0-9a-f]{16}$/.test(text) ? { kind: "session", ref: text } : overview;
+  if ((text === "") === kind.endsWith("=")) return overview;
+  const list = { text, contains: contains && decoded(contains), state, cursor: cursor && decoded(cursor) };
+  switch (kind) {
+    case "all":
+    case "find=":
+      return { kind: "find", ...list, range };
+    case "jobs":
+    case "jobs=":
+      return { kind: "jobs", ...list };
+    case "sessions":
+      return { kind, ...list };
+    case "cluster":
+      return { kind };
+    case "lock=":
+    case "semaphore=":
+      return { kind: kind === "lock=" ? "lock" : "semaphore", name: text, range };
+    default:
+      return kind === "session=" && /^[0-9a-f]{16}$/.test(text) ? { kind: "session", ref: text } : overview;
+  }
 }
 
 /** Parses a length, or a start and an end, in milliseconds. */
@@ -53,13 +71,18 @@ export function hashOf(location: PageLocation): string {
   switch (location.kind) {
     case "overview":
       return "#";
-    case "find": {
-      const { text, cursor, range } = location;
-      const page = cursor === undefined ? "" : `&cursor=${encodeURIComponent(cursor)}`;
-      return `${text === "" ? "#all" : `#find=${encodeURIComponent(text)}`}${page}${formatRange(range)}`;
-    }
+    case "cluster":
+      return "#cluster";
+    case "find":
     case "jobs":
-      return location.cursor === undefined ? "#jobs" : `#jobs&cursor=${location.cursor}`;
+    case "sessions": {
+      const { kind, text, contains, state, cursor, range } = location;
+      const list = text === "" ? kind.replace("find", "all") : `${kind}=${encodeURIComponent(text)}`;
+      const filters = Object.entries({ contains, state, cursor }).map(([name, value]) =>
+        value ? `&${name}=${encodeURIComponent(value)}` : "",
+      );
+      return `#${list}${filters.join("")}${formatRange(range)}`;
+    }
     case "session":
       return `#session=${location.ref}`;
     default:
@@ -79,4 +102,9 @@ function decoded(text: string): string {
   } catch {
     return "";
   }
+}
+
+/** A claim in the history can also have names that the list does not include. */
+export function isInList({ text, contains = "" }: ListLocation, name: string): boolean {
+  return name.startsWith(text) && name.toLowerCase().includes(contains.normalize("NFC").toLowerCase());
 }

@@ -1,7 +1,7 @@
 /**
  * The status page's browser script. On every change, the script refetches the data from the page's node and
  * renders the result. It refetches at most once per second, and only while the page is visible. The token is
- * kept only in memory.
+ * kept only in memory, unless the user chooses to keep it for the tab.
  */
 import type { ChangesView } from "../../../api/types.ts";
 import { watchChart } from "./chart-input.ts";
@@ -9,9 +9,10 @@ import { advanceTimes } from "./clock.ts";
 import type { BannerContent } from "./components.ts";
 import { healthOf } from "./health.ts";
 import { HistoryCache } from "./history-cache.ts";
+import { keepToken, keptToken } from "./kept-token.ts";
 import { type HttpGet, loadPageData } from "./load.ts";
-import { hashOf, overview, type PageLocation, parseLocation } from "./location.ts";
-import { type PageData, PageLoadError } from "./model.ts";
+import { hashOf, type ListLocation, parseLocation } from "./location.ts";
+import { type PageData, PageLoadError, wallMsOf } from "./model.ts";
 import { patch } from "./patch.ts";
 import { type PageState, pageOf, titleOf } from "./view.ts";
 
@@ -39,9 +40,9 @@ const timeoutMs = 5_000;
 /** The `PageLoadError` status for a response that did not come from a node. */
 const notTheNode = 1;
 
+let token = keptToken();
 /** True if the server requires a token, in which case no request is sent without one. */
-let needsToken = document.body.getAttribute("data-needs") === "token";
-let token: string | undefined;
+let needsToken = token === undefined && document.body.getAttribute("data-needs") === "token";
 let tokenError = "";
 /** True once the node has accepted a request, either with the current token or without a token. */
 let hadAccess = false;
@@ -137,11 +138,13 @@ async function refresh(): Promise<void> {
  */
 async function waitForChange(controller: AbortController): Promise<void> {
   const path = `v1/changes?since=${seen?.cluster.revision ?? 0}&pollMs=${changesPollMs}`;
+  // A job becomes overdue, and a member unhealthy, without any change to the log.
+  const needsPolling = ["overview", "jobs", "cluster"].includes(seen?.location.kind ?? "");
   for (let isSame = true; isSame; ) {
     const limit = setTimeout(() => controller.abort(), changesPollMs + timeoutMs);
     const reply = await createGet(controller.signal)(path).catch(() => undefined);
     clearTimeout(limit);
-    isSame = reply?.status === 200 && (reply.body as ChangesView).unchanged === true;
+    isSame = !needsPolling && reply?.status === 200 && (reply.body as ChangesView).unchanged === true;
     if (isSame && current === controller) seenAt = new Date();
   }
 }
@@ -155,8 +158,7 @@ function show(fresh: PageData): void {
   seen = upToDate(fresh);
   seenAt = new Date();
   seenAtMs = performance.now();
-  const at = fresh.history?.at ?? ("jobs" in fresh.found ? fresh.found.jobs?.at : undefined);
-  const wallMs = at === undefined ? undefined : Date.parse(at);
+  const wallMs = wallMsOf(fresh);
   if (wallMs !== undefined && wallMs > nodeTime.wallMs) nodeTime = { wallMs, atMs: seenAtMs };
   silentSince = undefined;
   failure = undefined;
@@ -190,6 +192,7 @@ function recordError({ status, message }: PageLoadError): void {
     needsToken = true;
     tokenError = token === undefined ? "" : message;
     token = undefined;
+    keepToken(undefined);
     return;
   }
   // A node that has just started does not know the tokens yet, so the rejected token may be valid.
@@ -220,6 +223,7 @@ function draw(): void {
     seen: seen && failure === undefined ? asOfNow(seen) : seen,
     at: seen === undefined ? "" : seenAt.toLocaleTimeString(),
     failure,
+    isTokenKept: keptToken() !== undefined,
     revokeStatus,
     zone,
     nowMs: nodeTime.wallMs + (failure === undefined ? performance.now() : seenAtMs) - nodeTime.atMs,
@@ -263,8 +267,11 @@ async function revoke(claimId: string, reason: string): Promise<void> {
 }
 
 function search(text: string): void {
-  const location: PageLocation = text === "" ? overview : { kind: "find", text };
-  window.history.replaceState(null, "", hashOf(location));
+  const location = parseLocation(window.location.hash);
+  const list: ListLocation = "text" in location ? location : { kind: "find", text: "" };
+  const hash = hashOf({ ...list, contains: text.trim(), cursor: undefined });
+  if (list === location) window.history.replaceState(null, "", hash);
+  else window.history.pushState(null, "", hash);
   // Abort the current refresh: its response would be for the previous search, and would set another timer.
   current?.abort();
   current = undefined;
@@ -284,8 +291,7 @@ function showDay(date: string): void {
 function showLocation(): void {
   const find = document.querySelector<HTMLInputElement>("#find");
   const location = parseLocation(window.location.hash);
-  if (find !== null && find !== document.activeElement)
-    find.value = location.kind === "find" ? location.text : "";
+  if (find !== null) find.value = ("text" in location && location.contains) || "";
   startRefresh();
 }
 
@@ -296,6 +302,10 @@ document.addEventListener("submit", (event) => {
   event.preventDefault();
   const form = event.target as HTMLFormElement;
   if (form.id === "period") return showDay(document.querySelector<HTMLInputElement>("#day")?.value ?? "");
+  if (form.id === "forget") {
+    keepToken(undefined);
+    return window.location.reload();
+  }
   const claimId = form.getAttribute("data-claim");
   const reason = document.querySelector<HTMLInputElement>("#reason");
   if (claimId !== null && reason !== null) void revoke(claimId, reason.value);
@@ -303,6 +313,7 @@ document.addEventListener("submit", (event) => {
   if (form.id !== "token" || secret === null) return;
   token = secret.value.trim();
   secret.value = "";
+  keepToken(document.querySelector<HTMLInputElement>("#keep")?.checked ? token : undefined);
   historyCache.clear();
   needsToken = false;
   hadAccess = false;
@@ -324,4 +335,7 @@ window.addEventListener("hashchange", () => {
   revokeStatus = "";
   showLocation();
 });
-showLocation();
+// The user may have begun to type before this script loaded.
+const typed = document.querySelector<HTMLInputElement>("#find:focus")?.value;
+if (typed) search(typed);
+else showLocation();

@@ -6,11 +6,13 @@ import type {
   HistoryStatsView,
   HistoryView,
   JobsView,
+  JobView,
   ListView,
   LockView,
   SemaphoreView,
   SessionView,
 } from "../../../api/types.ts";
+import type { AttentionFacts } from "./explain.ts";
 import type { PageLocation } from "./location.ts";
 
 export type NamedView = LockView | SemaphoreView;
@@ -41,14 +43,18 @@ export type PageContent =
       readonly jobs?: JobsView | undefined;
       /** The first few semaphores, in name order. */
       readonly semaphores?: ListView<SemaphoreView>;
-      /** Undefined if the caller is not allowed to list sessions. */
-      readonly sessions: readonly SessionView[] | undefined;
+      readonly attention?: AttentionFacts;
     }
   | NamesContent
+  | { readonly kind: "cluster" }
+  | { readonly kind: "sessions"; readonly sessions: ListView<SessionView> }
   | { readonly kind: "jobs"; readonly jobs: JobsView }
   | {
       readonly kind: "name";
       readonly item: NamedView;
+      /** The node's wall time. */
+      readonly at?: string | undefined;
+      readonly job?: JobView | undefined;
       /**
        * Recent changes, newest first. Undefined if the node cannot provide them, for example when there is no
        * leader.
@@ -69,10 +75,18 @@ export interface NamesContent {
   readonly isAll: boolean;
   /** Leads to more locks in use. */
   readonly cursor?: string | undefined;
+  /** The jobs that match a search. */
+  readonly jobs?: JobsView | undefined;
   /** Unused locks that have a note. */
   readonly noted?: readonly LockView[];
   /** The last finished claim of each name, newest first. */
   readonly latest?: readonly HistoryClaimView[];
+}
+
+/** Returns the node's wall time when it responded, if any response has it. */
+export function wallMsOf({ found, history }: PageData): number | undefined {
+  const at = ("jobs" in found ? found.jobs?.at : found.kind === "name" ? found.at : undefined) ?? history?.at;
+  return at === undefined ? undefined : Date.parse(at);
 }
 
 export function kindOf(item: NamedView): "lock" | "semaphore" {

@@ -51,12 +51,12 @@ body { margin: 0; }
 header, main { max-width: 76rem; margin: auto; padding: 0.75rem 1rem; }
 header { display: flex; flex-wrap: wrap; align-items: center; gap: 0.5rem 1rem; }
 @media (max-width: 40rem) {
-  #search { order: 1; flex-basis: 100%; }
+  header #search, header nav { order: 1; flex-basis: 100%; justify-content: space-between; }
   .at { margin-left: auto; }
 }
 noscript { display: block; max-width: 76rem; margin: auto; padding: 0 1rem; }
 @media (scripting: none) {
-  #search { visibility: hidden; }
+  #search, header nav { visibility: hidden; }
 }
 .home { font-size: 1.15rem; font-weight: 700; color: inherit; text-decoration: none; overflow-wrap: anywhere; }
 .home span { font-weight: 400; color: var(--soft); }
@@ -158,7 +158,35 @@ tr.selected { background: color-mix(in srgb, var(--link) 12%, transparent); }
 .legend .failed { background: var(--failed); }
 .legend .lost { background: var(--lost); }
 .legend .timeout { width: 12px; height: 12px; border: 2.5px solid var(--wait); }
-.jobs > p { margin: -0.5rem 0 1rem; }
+header nav { display: flex; flex-wrap: wrap; gap: 0 1rem; }
+header nav a { padding: 0.3rem 0; color: var(--soft); font-weight: 600; text-decoration: none; border-bottom: 2px solid transparent; }
+header nav a[aria-current] { color: var(--ink); border-color: var(--link); }
+main > .title { margin-bottom: 0.5rem; }
+#keep { width: auto; }
+.pager { display: flex; flex-wrap: wrap; gap: 0 1rem; margin: -0.5rem 0 1rem; }
+.finding { border-left: 4px solid var(--line); overflow-wrap: anywhere; }
+.finding.error { border-left-color: var(--failed); }
+.finding.error strong { color: var(--alarm); }
+.finding.warning { border-left-color: var(--wait); }
+.finding.warning strong { color: var(--weak); }
+.finding p { margin: 0.3rem 0 0; }
+section.finding { margin-top: 0.75rem; }
+#attention h2 { font-size: 1.25rem; }
+#attention .finding { padding-left: 0.75rem; margin: 0.6rem 0; }
+#attention a { color: var(--soft); }
+#attention .small { margin: 0; }
+progress { appearance: none; width: 12vw; height: 0.6rem; margin-right: 0.6rem; border: 0; background: var(--line); color: var(--hold); }
+progress::-webkit-progress-bar { background: none; }
+progress::-webkit-progress-value { background: currentColor; }
+progress::-moz-progress-bar { background: currentColor; }
+tr.bad progress { color: var(--failed); }
+[data-level=directory] a { color: var(--soft); font-weight: 600; }
+[data-level=nested] td:first-child { padding-left: 1rem; }
+@media (min-width: 40rem) {
+  .dense td { padding-block: 0.15rem; }
+  .dense .name { display: inline; }
+  .dense td .small { display: inline; margin-left: 0.75rem; }
+}
 .strip { display: flex; align-items: flex-end; justify-content: flex-end; gap: 2px; min-height: 1.5rem; }
 .strip i { flex: none; width: 8px; height: 22px; border-radius: 2px; background: var(--failed); }
 .strip .succeeded { height: 11px; background: var(--live); }

@@ -3,7 +3,7 @@ import type { HistoryGapView, HistoryView } from "../../../api/types.ts";
 import { type Bar, finishedBars, liveBars, rowsOf } from "./bars.ts";
 import { nameLink, type PageRow, table, tokenBadge, under } from "./components.ts";
 import { counted, duration, number, untrustedText } from "./format.ts";
-import { hashOf, type TimelineLocation } from "./location.ts";
+import { hashOf, isInList, type TimelineLocation } from "./location.ts";
 import { dayMs, hourMs, localTime, type Span } from "./time-axis.ts";
 import { chartOf, legend } from "./timeline-chart.ts";
 import { type Child, part, type Tree, type VirtualElement } from "./vdom.ts";
@@ -91,7 +91,7 @@ function barsOf({ location, history, nowMs }: Timeline): readonly Bar[] {
     ...items.flatMap(finishedBars),
   ];
   const isShown = ({ name }: Bar): boolean =>
-    location.kind === "find" ? name.startsWith(location.text) : name === location.name;
+    location.kind === "find" ? isInList(location, name) : name === location.name;
   return bars.filter(isShown).sort((a, b) => (b.grantedMs ?? b.fromMs) - (a.grantedMs ?? a.fromMs));
 }
 

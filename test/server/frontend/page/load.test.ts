@@ -67,6 +67,7 @@ it("the status page distinguishes an unavailable lock history from an empty one"
     const { found } = await loadPageData(async (path) => {
       if (path === "v1/whoami") return { status: 200, body: { grants: [{ role: "read", names: "*" }] } };
       if (path === "v1/cluster") return { status: 200, body: { members: [] } };
+      if (path.startsWith("v1/jobs")) return { status: 200, body: { items: [] } };
       return path.startsWith("v1/changes") ? changes : { status: 200, body: item };
     }, lock);
     return found.kind === "name" ? found.changes : found.kind;
@@ -89,6 +90,7 @@ it("the status page lists changes newest first, even within one revision", async
   const { found } = await loadPageData(async (path) => {
     if (path === "v1/whoami") return { status: 200, body: { grants: [{ role: "read", names: "*" }] } };
     if (path === "v1/cluster") return { status: 200, body: { members: [] } };
+    if (path.startsWith("v1/jobs")) return { status: 200, body: { items: [] } };
     return { status: 200, body: path.startsWith("v1/changes") ? { revision: 9, changes, revoked } : item };
   }, lock);
 

@@ -1,7 +1,7 @@
 /** Tests the status page's views, including the counts that they show for lists truncated by the API. */
 import { expect, it } from "vitest";
 import type { ClusterView, HolderView, LockView, NotedView, SessionView } from "../../../../src/api/types.ts";
-import type { PageLocation } from "../../../../src/server/frontend/page/location.ts";
+import { hashOf, type PageLocation, parseLocation } from "../../../../src/server/frontend/page/location.ts";
 import type { PageContent } from "../../../../src/server/frontend/page/model.ts";
 import { htmlOf, part } from "../../../../src/server/frontend/page/vdom.ts";
 import { pageOf } from "../../../../src/server/frontend/page/view.ts";
@@ -56,13 +56,16 @@ it("the status page marks a truncated session list", () => {
   } as SessionView;
 
   expect(
-    textOf({ kind: "overview" }, { kind: "overview", held: [], waited: [], sessions: [session] }),
-  ).toContain("Sessions (first 1 of 1,234, by ref)");
+    textOf(
+      { kind: "sessions", text: "" },
+      { kind: "sessions", sessions: { items: [session], cursor: "next" } },
+    ),
+  ).toContain("This is one page of a longer list. More sessions");
 });
 
 it("the status page marks a truncated longest-held list, and shows a hint when nothing is held", () => {
   const textWith = (held: readonly LockView[]): string =>
-    textOf({ kind: "overview" }, { kind: "overview", held, waited: [], sessions: [] });
+    textOf({ kind: "overview" }, { kind: "overview", held, waited: [] });
 
   expect(textWith(Array(20).fill(sharedBy(1)))).toContain("Longest holds (first 20)");
   expect(textWith([sharedBy(1)])).not.toMatch(/Longest \w+ \(first|holdfast run/);
@@ -79,7 +82,7 @@ it("the status page lists locks in lock-delay, and hides the section when there 
     revision: 1,
   };
   const textWith = (closed: readonly LockView[]): string =>
-    textOf({ kind: "overview" }, { kind: "overview", held: [], waited: [], closed, sessions: [] });
+    textOf({ kind: "overview" }, { kind: "overview", held: [], waited: [], closed });
 
   expect(textWith([lock])).toMatch(/In lock-delay after the holder was lost.*job ?available in 14 s/s);
   expect(textWith([])).not.toContain("In lock-delay after");
@@ -97,7 +100,7 @@ it("the status page attributes the delay after a clean release to the minimum ho
   });
   const overview = (...reasons: readonly string[]): string => {
     const closed = reasons.map(delayedLock);
-    return textOf({ kind: "overview" }, { kind: "overview", held: [], waited: [], closed, sessions: [] });
+    return textOf({ kind: "overview" }, { kind: "overview", held: [], waited: [], closed });
   };
   const detail = (reason: string): string =>
     textOf({ kind: "lock", name: "a" }, { kind: "name", item: delayedLock(reason) });
@@ -124,7 +127,11 @@ it("the status page shows no lease countdown while there is no leader", () => {
     metadata: {},
   } as SessionView;
   const pages = (more: { readonly leader?: undefined }): readonly string[] => [
-    textOf({ kind: "overview" }, { kind: "overview", held: [], waited: [], sessions: [session] }, more),
+    textOf(
+      { kind: "sessions", text: "" },
+      { kind: "sessions", sessions: { items: [session], cursor: "next" } },
+      more,
+    ),
     textOf({ kind: "session", ref: session.sessionRef }, { kind: "session", session }, more),
   ];
 
@@ -157,4 +164,30 @@ it("the status page shows a lock's note (HTML-escaped) and the note's author", (
 
   expect(shown).toContain("Note for the next holder: row &lt;b&gt;5000&lt;/b&gt;");
   expect(shown).toMatch(/ann.*wrote the note/);
+});
+
+it.each([
+  "#all",
+  "#all&range=3600000",
+  "#find=a%2F&cursor=YQ&range=1-2",
+  "#jobs",
+  "#jobs&cursor=MmE",
+  "#lock=a%26state%3Dheld&range=5",
+  "#semaphore=a",
+  "#session=0123456789abcdef",
+  "#jobs=cron%2F&contains=a%26b&state=failing",
+  "#sessions&contains=web",
+  "#cluster",
+])("the status page has a view at %s", (hash) => {
+  expect(hashOf(parseLocation(hash))).toBe(hash);
+});
+
+it("the status page groups names by their next directory, and claims nothing about a truncated list", () => {
+  const items = ["a/b/1", "a/b/2", "a/c/1"].map((lock) => ({ ...sharedBy(1), lock }));
+
+  const text = textOf({ kind: "find", text: "a/" }, { kind: "names", items, isAll: false, latest: [] });
+
+  expect(text.match(/a\/[bc]\/\d?/g)).toEqual(["a/b/", "a/b/1", "a/b/2", "a/c/1"]);
+  expect(text).toContain("Idle (incomplete)");
+  expect(text).not.toContain("No other name");
 });

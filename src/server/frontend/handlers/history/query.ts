@@ -1,4 +1,5 @@
 /** Turns the parameters of a history request into a query that matches only what the caller may read. */
+
 import { allNames, type Caller, createRoleFilter, isAllowed } from "../../../../api/access.ts";
 import type { HistoryRequest } from "../../../../api/schemas.ts";
 import { trimName } from "../../../../base/trim-name.ts";
@@ -6,6 +7,7 @@ import type { HistoryQuery, NameFilter, NameSet, Position, Present } from "../..
 import { groupOf, stemOf } from "../../../history/name-sets.ts";
 import type { HoldfastNode } from "../../../node/contract.ts";
 import { invalid } from "../render/problems.ts";
+import { createTextFilter } from "../request/contains.ts";
 
 const limitMax = 1_000;
 const defaultLimit = 100;
@@ -16,6 +18,8 @@ export function parseQuery(parameters: HistoryRequest, caller: Caller, present: 
   const { name, at, since = at, until = at, token, fence, latest, cursor } = parameters;
   if (name !== undefined && parameters.prefix !== undefined)
     throw invalid("name", "cannot be combined with `prefix`");
+  if (name !== undefined && parameters.contains !== undefined)
+    throw invalid("name", "cannot be combined with `contains`");
   if (parameters.group === "true" && name?.includes("*") !== true)
     throw invalid("group", "requires a `name` such as orders/*");
   if (at !== undefined && (parameters.since ?? parameters.until) !== undefined)
@@ -39,7 +43,10 @@ export function parseQuery(parameters: HistoryRequest, caller: Caller, present: 
   };
 }
 
-function nameFilterOf({ name, group, prefix: given = "" }: HistoryRequest, caller: Caller): NameFilter {
+function nameFilterOf(
+  { name, group, contains = "", prefix: given = "" }: HistoryRequest,
+  caller: Caller,
+): NameFilter {
   const prefix = name === undefined ? given : trimName(name);
   const mayRead = createRoleFilter(caller, "read");
   if (group === "true") return groupFilterOf(`~${prefix}`, caller);
@@ -51,12 +58,13 @@ function nameFilterOf({ name, group, prefix: given = "" }: HistoryRequest, calle
       mayWant: (start) => prefix.startsWith(start),
       wantsAll: () => false,
     };
+  const matches = createTextFilter(contains);
   const readable = caller.grants.filter(({ role }) => isAllowed(role, "read"));
   return {
     prefix,
-    isWanted: (other) => other.startsWith(prefix) && mayRead(other),
+    isWanted: (other) => other.startsWith(prefix) && matches(other) && mayRead(other),
     // No name contains a NUL, so only a grant on a prefix can match.
-    wantsAll: (start) => start.startsWith(prefix) && mayRead(`${start}\0`),
+    wantsAll: (start) => start.startsWith(prefix) && matches(start) && mayRead(`${start}\0`),
     mayWant: (start) =>
       overlaps(start, prefix) && readable.some(({ names }) => names === allNames || overlaps(start, names)),
   };

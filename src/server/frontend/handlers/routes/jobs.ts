@@ -1,4 +1,5 @@
 /** Lists and removes monitored jobs. */
+
 import { createRoleFilter } from "../../../../api/access.ts";
 import type { JobsView, RemovedJobView } from "../../../../api/types.ts";
 import { compareStrings } from "../../../../base/order.ts";
@@ -18,6 +19,7 @@ import { jobView } from "../render/jobs.ts";
 import { problemForOutcome } from "../render/outcomes.ts";
 import { invalid } from "../render/problems.ts";
 import { wallTime } from "../render/views.ts";
+import { createTextFilter } from "../request/contains.ts";
 import { nameParam } from "../request/fields.ts";
 
 const limitDefault = 100;
@@ -47,15 +49,19 @@ export function listJobs(exchange: Exchange<"list-jobs">): void {
   const limit = Math.min(requested, pageMax);
   const after = Buffer.from(cursor, "base64url").toString();
   const mayRead = createRoleFilter(caller, "read");
+  const matches = createTextFilter(query.contains);
+  const isWanted = (name: string): boolean =>
+    name === (query.name ?? name) && name.startsWith(prefix) && matches(name) && mayRead(name);
   function* list({ state }: View): Scan<JobsView> {
     const nowMs = Date.now();
     const counts = { overdue: 0, failing: 0, running: 0, ok: 0 };
     const found: { readonly position: string; readonly job: JobStatus }[] = [];
     for (const job of jobStatusesOf(state)) {
-      if (!job.name.startsWith(prefix) || !mayRead(job.name)) continue;
+      if (!isWanted(job.name)) continue;
       const jobState = jobStateOf(job, nowMs);
       const position = groups[jobState] + job.name;
       counts[jobState]++;
+      if (query.state !== undefined && query.state !== jobState) continue;
       if (compareStrings(position, after) > 0) found.push({ position, job });
     }
     // Records are immutable, so the ones found stay consistent while other requests run.

@@ -1,4 +1,5 @@
 /** GET /v1/locks and GET /v1/semaphores: list the resources that the caller may read, one page at a time. */
+
 import { createRoleFilter, singleNames } from "../../../../api/access.ts";
 import { type Scan, scanEach, stepItems } from "../../../../base/scan.ts";
 import type { Lock, LockNote, Resource, Semaphore } from "../../../../core/locks/records.ts";
@@ -7,6 +8,7 @@ import type { View } from "../../../node/contract.ts";
 import type { Exchange } from "../exchange.ts";
 import { respondWithPage } from "../render/pagination.ts";
 import { freeLockView, lockStateOf, lockSummary, semaphoreSummary } from "../render/resource-views.ts";
+import { createTextFilter } from "../request/contains.ts";
 
 interface NameFilter {
   readonly isWanted: (name: string) => boolean;
@@ -19,7 +21,11 @@ function nameFilterOf({
 }: Exchange<"list-locks" | "list-semaphores">): NameFilter {
   const { prefix = "" } = query;
   const mayRead = createRoleFilter(caller, "read");
-  return { isWanted: (name) => name.startsWith(prefix) && mayRead(name), names: singleNames(caller, "read") };
+  const matches = createTextFilter(query.contains);
+  return {
+    isWanted: (name) => name.startsWith(prefix) && matches(name) && mayRead(name),
+    names: singleNames(caller, "read"),
+  };
 }
 
 export function listLocks(exchange: Exchange<"list-locks">): void {

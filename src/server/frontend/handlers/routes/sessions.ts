@@ -2,6 +2,7 @@
  * /v1/sessions: open, renew, close and get. A session ID is a client secret, so a response includes it only
  * if the request supplied or created it.
  */
+
 import { allNames, hasRole } from "../../../../api/access.ts";
 import { isNamedSessionId, isWellFormed } from "../../../../api/names.ts";
 import { unreachable } from "../../../../base/assert.ts";
@@ -22,6 +23,7 @@ import {
   sessionClaims,
   sessionView,
 } from "../render/views.ts";
+import { createTextFilter } from "../request/contains.ts";
 import {
   atMost,
   generateId,
@@ -198,11 +200,15 @@ export function getSession(exchange: Exchange<"get-session">): void {
 }
 
 export function listSessions(exchange: Exchange<"list-sessions">): void {
+  const matches = createTextFilter(exchange.request.query.contains);
   respondWithPage<Session>(exchange, {
     // Skip the internal session that holds the keys of all Redis clients. It never ends, and clients cannot
     // address it.
     scan: ({ state }, visit) =>
-      scanEach(state.sessions.values(), ({ id, ref }) => id !== keysSessionId && visit(ref)),
+      scanEach(
+        state.sessions.values(),
+        ({ id, ref, label }) => id !== keysSessionId && (matches(label) || matches(ref)) && visit(ref),
+      ),
     find: (ref, { state }) => {
       const session = state.sessionsByRef.get(ref);
       return session?.end === undefined ? session : undefined;

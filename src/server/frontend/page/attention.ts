@@ -1,0 +1,63 @@
+/** Renders explanations: that of one name, and the list of what needs attention. Pure. */
+import type { Attention } from "./explain.ts";
+import type { Explanation } from "./explanation.ts";
+import { untrustedText } from "./format.ts";
+import { hashOf } from "./location.ts";
+import { type Child, part, type Tree } from "./vdom.ts";
+
+export function explanationPanel(explanation: Explanation): Tree {
+  const attributes = { class: `finding ${explanation.level}`, "aria-label": "Explanation" };
+  return part(
+    "section",
+    attributes,
+    part("strong", {}, untrustedText(explanation.summary)),
+    bodyOf(explanation),
+  );
+}
+
+function bodyOf({ details, stderr, steps }: Explanation): Child {
+  const lines = stderr?.trimEnd().replaceAll("\t", "    ").split(/\r?\n/);
+  return [
+    details.map((sentence) => part("p", {}, untrustedText(sentence))),
+    lines &&
+      part(
+        "pre",
+        {},
+        lines.map((line) => [untrustedText(line), "\n"]),
+      ),
+    steps.map(({ text, command }, at) => [
+      part("p", {}, at === 0 ? part("b", {}, "Next: ") : undefined, untrustedText(text)),
+      command && part("pre", {}, untrustedText(command)),
+    ]),
+  ];
+}
+
+/** Omits the cluster's own health, which is in the banner above. */
+export function attentionPanel({ items, omitted }: Attention): Child {
+  if (items.length + omitted.length === 0)
+    return part("div", { class: "banner good" }, part("strong", {}, "Nothing needs attention."));
+  const shown = items.filter(({ kind }) => kind !== "cluster");
+  if (shown.length + omitted.length === 0) return undefined;
+  return part(
+    "section",
+    { id: "attention", "aria-label": "Needs attention" },
+    part("h2", {}, "Needs attention"),
+    shown.map(attentionItem),
+    omitted.map((sentence) => part("p", { class: "none" }, sentence)),
+  );
+}
+
+function attentionItem(explanation: Explanation): Tree {
+  const { kind, name, level, summary, stderr, details } = explanation;
+  const attributes = { class: `finding ${level}`, "data-key": `${kind} ${name}` };
+  const title = part("strong", {}, untrustedText(summary));
+  if (kind === "limit") return part("div", attributes, title, bodyOf(explanation));
+  const href = hashOf({ kind: kind === "semaphore" ? kind : "lock", name });
+  const hint = stderr?.trimEnd().split("\n").at(-1) ?? details.at(-1) ?? "";
+  return part(
+    "div",
+    attributes,
+    part("a", { href }, title),
+    part("p", { class: "small" }, untrustedText(hint)),
+  );
+}

@@ -1,0 +1,93 @@
+/** Renders the members, the counts and the use of limits. Pure. */
+import type { MemberView } from "../../../api/types.ts";
+import { heading, memberLink, table, under } from "./components.ts";
+import { limitUseOf } from "./explain.ts";
+import { counted, number, untrustedText } from "./format.ts";
+import { healthOf } from "./health.ts";
+import type { PageData } from "./model.ts";
+import { type Child, part, type Tree } from "./vdom.ts";
+
+export function clusterPage(seen: PageData, isCurrent: boolean): Child {
+  const { term, revision, configuration, memory } = seen.cluster;
+  const limits = limitUseOf(seen.cluster).flatMap(({ name, title, used = 0, max }) => {
+    const bar = part("progress", { max: `${max}`, value: `${used}`, "aria-hidden": "true" });
+    return max ? [{ key: name, cells: [title, [bar, `${Math.floor((100 * used) / max)}%`]] }] : [];
+  });
+  const consumers = (memory?.consumers ?? []).map(({ name, bytes }) => ({
+    key: name,
+    cells: [untrustedText(name), `${number(Math.ceil(bytes / 1_024))} KiB`],
+  }));
+  return [
+    heading("Cluster"),
+    part(
+      "p",
+      { class: "state" },
+      `Term ${term}, revision ${number(revision)}, quorum of ${configuration.quorum}.`,
+    ),
+    clusterSummary(seen, isCurrent),
+    part(
+      "div",
+      { class: "columns" },
+      table("Limits", ["Limit", "Used"], limits, "None reported."),
+      table("Largest consumers", ["Access token", "Memory"], consumers, "None reported."),
+    ),
+  ];
+}
+
+/** `isCurrent` is false while the node does not respond. */
+export function clusterSummary({ cluster, found, isReader }: PageData, isCurrent: boolean): Tree {
+  const { members, counts, leader, revision } = cluster;
+  const health = healthOf(cluster);
+  // Show "?" instead of zeros, which would suggest that all locks were lost.
+  const isUnknown = leader === undefined && (revision === 0 || (isReader && found.kind === "nothing"));
+  const tiles: readonly (readonly [string, number])[] = [
+    ["held", counts.claimsHeld],
+    ["waiting", counts.claimsWaiting],
+    ["sessions", counts.sessions],
+    ["locks", counts.locks],
+    ["semaphores", counts.semaphores],
+  ];
+  return part(
+    "div",
+    { class: "columns" },
+    part(
+      "section",
+      { "aria-labelledby": "members" },
+      part("h2", { id: "members" }, "Members"),
+      part("ul", { class: "tiles members" }, members.map(memberItem)),
+      health.level === "good" && isCurrent ? under(health.title) : undefined,
+    ),
+    part(
+      "section",
+      { "aria-labelledby": "counts" },
+      part("h2", { id: "counts" }, "Counts"),
+      part(
+        "dl",
+        { class: "tiles counts" },
+        tiles.map(([name, count]) =>
+          part("div", {}, part("dt", {}, name), part("dd", {}, isUnknown ? "?" : number(count))),
+        ),
+      ),
+    ),
+  );
+}
+
+function memberItem({ id, role, state, leaving, lagEntries = 0, http, fetchedBytes }: MemberView): Tree {
+  const isDown = state === "down";
+  const behind =
+    fetchedBytes !== undefined
+      ? "fetching a snapshot"
+      : lagEntries > 0
+        ? `${counted(lagEntries, "entry", "entries")} behind`
+        : undefined;
+  return part(
+    "li",
+    { "data-key": id, class: isDown ? "down" : role },
+    part("b", {}, id),
+    " ",
+    isDown ? "unreachable" : role,
+    leaving === true ? ", leaving" : undefined,
+    under(http && memberLink(http, http.replace(/^https?:\/\//, ""))),
+    isDown ? undefined : under(behind),
+  );
+}

@@ -1,0 +1,67 @@
+/** Renders the overview's tables: the first jobs, and the longest waits and holds. Pure. */
+import type { HistoryStatsView, ListView, SemaphoreView } from "../../../api/types.ts";
+import { isAfterLoss, nameLink, table } from "./components.ts";
+import { contentionTable } from "./contention.ts";
+import { number } from "./format.ts";
+import { firstJobs } from "./jobs.ts";
+import { resourceTable } from "./locks.ts";
+import { type NamedView, type PageContent, rowsMax } from "./model.ts";
+import { type Child, part } from "./vdom.ts";
+
+export function overviewTables(
+  { held, waited, closed = [], jobs, semaphores }: PageContent & { readonly kind: "overview" },
+  stats: HistoryStatsView | undefined,
+  nowMs: number,
+): Child {
+  const lost = closed.filter(isAfterLoss);
+  const none = "No locks are held. To hold one for a minute, run:";
+  return [
+    firstJobs(jobs, { kind: "jobs", text: "" }, nowMs),
+    part(
+      "div",
+      { class: "columns" },
+      part(
+        "div",
+        {},
+        resourceTable(longest("Longest waits", waited), "waited", waited, "No waiters."),
+        lost.length > 0
+          ? resourceTable(longest("In lock-delay after the holder was lost", lost), "held", lost, "")
+          : undefined,
+        stats && contentionTable(stats, undefined),
+        semaphores && semaphoresOf(semaphores),
+      ),
+      part(
+        "div",
+        {},
+        resourceTable(longest("Longest holds", held), "held", held, none),
+        held.length > 0 ? undefined : demoCommand,
+      ),
+    ),
+  ];
+}
+
+const demoCommand = part("pre", {}, "holdfast run demo -- sleep 60");
+
+/**
+ * Adds a note to the title if the list is capped at `rowsMax` rows. The totals are shown in the counts above
+ * the list.
+ */
+function longest(title: string, { length }: readonly NamedView[]): string {
+  return length < rowsMax ? title : `${title} (first ${length})`;
+}
+
+function semaphoresOf({ items, cursor }: ListView<SemaphoreView>): Child {
+  if (items.length === 0) return undefined;
+  return table(
+    cursor === undefined ? "Semaphores" : `Semaphores (first ${items.length}, by name)`,
+    ["Name", "In use", "Waiting"],
+    items.map(({ semaphore, capacity, available, queueLength }) => ({
+      key: semaphore,
+      cells: [
+        nameLink("semaphore", semaphore),
+        `${number(capacity - available)} of ${number(capacity)}`,
+        number(queueLength),
+      ],
+    })),
+  );
+}
