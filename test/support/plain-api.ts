@@ -17,9 +17,9 @@ export async function post(url: string, path: string, body: object = {}, token?:
   return { status: response.status, body: await response.json() } as Result;
 }
 
-/** Opens a session that outlasts the test. Its claims have numbered IDs and a lock each, unless `fieldsOf` differs. */
-export async function openSession(url: string, token?: string) {
-  const opened = await post(url, "sessions", { ttlMs: 3_600_000 }, token);
+/** Opens a session that by default outlasts the test. Its claims have numbered IDs and a lock each, unless `fieldsOf` differs. */
+export async function openSession(url: string, token?: string, ttlMs = 3_600_000) {
+  const opened = await post(url, "sessions", { ttlMs }, token);
   expect(opened).toMatchObject({ status: 201 });
   const { sessionId, sessionRef = "" } = opened.body;
   let last = 0;

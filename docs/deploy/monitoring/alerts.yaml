@@ -63,7 +63,7 @@ groups:
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }}: p99 write latency, including fsync, is {{ $value | humanizeDuration }}. Run `holdfast top`."
+          summary: "{{ $labels.instance }}: p99 write latency, including fsync, is {{ $value | humanizeDuration }}. Run `holdfast why`."
           runbook: docs/operations/runbooks.md#holdfastslowdisk
       - alert: HoldfastFollowerLags
         expr: max by (job, member) (holdfast_raft_peer_lag_entries) > 20000

@@ -107,7 +107,7 @@ function undeclaredRun(
 export function combineReport(
   { reports }: LockState,
   claimId: string,
-  { error: _, ...report }: JobReport,
+  { error: _error, ...report }: JobReport,
 ): void {
   const earlier = reports.get(claimId);
   if (earlier === undefined || !(isUnsuccessful(earlier.outcome) || report.outcome === "skipped"))

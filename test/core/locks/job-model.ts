@@ -75,7 +75,7 @@ export class JobModel {
     if (chance(0.1)) this.#pass(true);
     if (step === undefined || chance(0.3)) this.#start(true);
     else if (chance(0.7)) this.#finish(step);
-    else if (chance(0.7)) step.truth = "killed";
+    else if (chance(0.75)) step.truth = "killed";
     else step.wasCutOff = true;
   }
 

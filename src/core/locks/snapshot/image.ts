@@ -254,6 +254,6 @@ interface JobImage extends Job {
 
 function jobImageOf(job: Job): JobImage {
   if (job.runs.every(({ details }) => details === undefined)) return { kind: "job", ...job };
-  const runs = job.runs.map(({ details: _, ...run }) => run);
+  const runs = job.runs.map(({ details: _details, ...run }) => run);
   return { kind: "job", ...job, runs, runDetails: job.runs.map(({ details }) => details) };
 }

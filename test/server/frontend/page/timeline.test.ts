@@ -133,7 +133,7 @@ describe("the idle names", () => {
       latest: [claim(0, 0, 1)],
       ...content,
     } as const;
-    return htmlOf(idleTable(found, "", "UTC")).match(/(?<=data-key=")\w+/g);
+    return htmlOf(idleTable(found, { kind: "find", text: "" }, "UTC")).match(/(?<=data-key=")\w+/g);
   };
 
   it("are those with a history or a note that are known not to be in use", () => {

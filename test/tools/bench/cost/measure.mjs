@@ -16,7 +16,7 @@ export async function measureCosts(wasteBytes) {
     const work = async (client, index) => {
       for (let i = 0; i < count; i++) {
         await (await client.lock(`bench/${index}`)).release();
-        if (wasteBytes > 0) waste[0] = new Array(Math.ceil(wasteBytes / 8));
+        if (wasteBytes > 0) waste[0] = Array(Math.ceil(wasteBytes / 8));
       }
     };
     return cluster.until(Promise.all(clients.map(work)));
