@@ -67,8 +67,11 @@ function withAttempt(
     const beside = others.filter((other) => isUnsuccessful(other.end?.outcome) && !isRetryOf(other, attempt));
     return { ...withDone(withRun(job, run), occurrence), failures: Math.min(beside.length, job.failures) };
   }
+  // A loss is noticed late. By then, the same work or a later scheduled time may have succeeded.
+  const replaces = (other: Attempt): boolean =>
+    other.key === attempt.key || (other.occurrence?.wallMs ?? 0) > (occurrence?.wallMs ?? Infinity);
   const retry = others.find(
-    (other) => other.end?.outcome === "succeeded" && other.key === attempt.key && isRetryOf(attempt, other),
+    (other) => other.end?.outcome === "succeeded" && replaces(other) && isRetryOf(attempt, other),
   );
   return retry !== undefined && report.outcome === "lost"
     ? withRetriedRun(job, run, retry.id)
@@ -108,7 +111,7 @@ export function endAttemptsOf(
   const stepReport = (reason === "session-closed" ? undefined : reportAfter[reason]) ?? lost;
   for (const step of open) if (step !== own) endUnreported(state, claim.id, step, stepReport);
   const report = given ?? reportAfter[reason];
-  if (own !== undefined && report === undefined && hasCapacity(state, hold.realm)) {
+  if (own !== undefined && report === undefined && hasCapacity(state, hold.realm, true)) {
     storeAttempts(state, { ...hold, isReleased: true, attempts: [{ ...own, leaseRef: claim.session.ref }] });
     return undefined;
   }

@@ -36,9 +36,15 @@ export function maybeAddAttempt(state: LockState, claim: Claim, attempt: Attempt
   return true;
 }
 
-export function hasCapacity({ attempts }: ReadableState, realm: string | undefined): boolean {
+/** Released holds have a limit of their own, so that other holds' past steps cannot cost them their reports. */
+export function hasCapacity(
+  { attempts }: ReadableState,
+  realm: string | undefined,
+  isReleased = false,
+): boolean {
   let [all, own] = [0, 0];
   for (const hold of attempts.values()) {
+    if (hold.isReleased !== isReleased) continue;
     all += hold.attempts.length;
     if (realm !== undefined && hold.realm === realm) own += hold.attempts.length;
   }

@@ -29,9 +29,9 @@ class Steps extends Bench {
     });
   }
 
-  startLeased(id: string) {
+  startLeased(id: string, more: Partial<StartAttemptCommand> = {}) {
     this.open(id);
-    this.start(id, { leaseRef: this.session(id).ref });
+    this.start(id, { leaseRef: this.session(id).ref, ...more });
   }
 
   report(attemptId: string, outcome: JobOutcome, error?: string) {
@@ -58,6 +58,27 @@ describe("a killed step", () => {
     steps.close("s");
 
     expect(steps.summary).toEqual(expected);
+  });
+
+  it("does not undo the success of a later scheduled time", () => {
+    const steps = new Steps();
+    const every = {
+      expression: "* * * * *",
+      timeZone: "UTC",
+      isZoneDefaulted: false,
+      isRerun: false,
+      noteBytesMax: 1e6,
+    };
+    for (const wallMs of [1, 2])
+      steps.startLeased(`${wallMs}`, {
+        key: `${wallMs}`,
+        schedule: { ...every, wallMs, nextWallMs: wallMs + 1 },
+      });
+    steps.report("2", "succeeded");
+
+    steps.close("1");
+
+    expect(steps.summary).toEqual([0, "lost", "succeeded"]);
   });
 
   it("stays failing after a parallel success, unless both have one key", () => {
@@ -144,5 +165,10 @@ describe("an attempt", () => {
       { unmonitored: undefined },
       { unmonitored: undefined },
     ]);
+    const early = under("f");
+    steps.start("x", { ...early, isStep: false });
+    steps.do({ kind: "release", ...early });
+    steps.do({ kind: "release", ...early, report: { outcome: "succeeded" } });
+    expect(steps.state.jobs.get("f")?.runs).toMatchObject([{ outcome: "succeeded" }]);
   });
 });
