@@ -111,6 +111,30 @@ describe("--schedule", () => {
     expect(await jobOf(lock)).toMatchObject({ state: "ok" });
   });
 
+  it("does not skip because of its own hold, if an outage prevents the start", async () => {
+    // The first claim's attempt can never start.
+    const preload = join(cluster.directory, "outage.cjs");
+    writeFileSync(
+      preload,
+      `const { prototype } = require("node:http").ClientRequest, { end } = prototype;
+      let first;
+      prototype.end = function (...args) {
+        const isCut = this.path.endsWith(":start-attempt") && this.path === (first ??= this.path);
+        return isCut ? this : end.apply(this, args);
+      };`,
+    );
+    const args = [...daily, "--if-held", "skip", "--at-least", "35s", "-v", "--", "echo", "ran"];
+    const environment = { HOLDFAST_ENDPOINTS: cluster.urls.join(), NODE_OPTIONS: `--require ${preload}` };
+
+    const result = await start(["run", name(), ...args], { environment }).ended;
+
+    expect(result).toMatchObject({
+      code: 0,
+      stdout: "ran\n",
+      stderr: expect.stringContaining("trying again"),
+    });
+  });
+
   it("gives up on an unreachable cluster when the job is due, and not before", async () => {
     const [node] = cluster.nodes;
     await node?.stop();

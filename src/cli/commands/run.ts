@@ -20,12 +20,14 @@ import { signalExitCode, watchRunSignals } from "../signals.ts";
 export async function run(invocation: Invocation<RunOptions>): Promise<number> {
   return runUnder(invocation, async (parts, retryUntilMs) => {
     const { plan, report, signals } = parts;
-    for (;;) {
-      const attempt = new Run(parts);
+    for (let { waitMs } = plan; ; ) {
+      const attempt = new Run({ ...parts, plan: { ...plan, waitMs } });
       try {
         return await attempt.execute();
       } catch (error) {
         if (attempt.isStarted || !isOutage(error) || Date.now() + retryDelayMs >= retryUntilMs) throw error;
+        // Other hosts may have skipped because of this hold, so this host must not skip because of it too.
+        if (attempt.wasGranted && waitMs !== undefined) waitMs = Math.max(waitMs, retryUntilMs - Date.now());
         report.hint("again", `${plan.name}: trying again: ${error.failure.detail}`);
       }
       await sleep(retryDelayMs, signals.untilStopped()).catch(() => undefined);

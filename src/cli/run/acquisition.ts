@@ -65,6 +65,10 @@ export class Acquisition {
     this.#deadline = new WaitDeadline(parts.plan.waitMs);
   }
 
+  get wasGranted(): boolean {
+    return this.#held !== undefined;
+  }
+
   get hasSession(): boolean {
     return this.#session !== undefined;
   }

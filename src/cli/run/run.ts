@@ -65,6 +65,10 @@ export class Run {
     this.#acquisition = new Acquisition({ ...parts, plan: { ...parts.plan, minHoldMs } });
   }
 
+  get wasGranted(): boolean {
+    return this.#acquisition.wasGranted;
+  }
+
   get hasSession(): boolean {
     return this.#acquisition.hasSession;
   }
