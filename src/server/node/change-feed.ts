@@ -70,6 +70,8 @@ export class Changes {
   #bytes = 0;
   #completeAfter: number;
   #callbacks: (() => void)[] = [];
+  /** Called for each subscription. */
+  onAwaited: (() => void) | undefined;
 
   /** `revision` is the revision of the state before the first entry is applied. */
   constructor(revision: number, bounds = defaultBounds) {
@@ -105,6 +107,7 @@ export class Changes {
    */
   onNext(run: () => void): void {
     this.#callbacks.push(run);
+    this.onAwaited?.();
   }
 
   get isAwaited(): boolean {

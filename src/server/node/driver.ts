@@ -155,6 +155,9 @@ class Driver implements NodeDriver {
       broadcast: (report) => this.#broadcast(report),
     });
     this.#toApply = new ApplyQueue(this.#raft, this.#logCache, () => this.#requestTurn());
+    this.changes.onAwaited = () => {
+      if (this.#isApplyDeferred) this.#requestTurn();
+    };
     this.#snapshots = this.#createSnapshots(start);
     this.#recordConfiguration();
   }

@@ -33,6 +33,13 @@ describe("a follower", () => {
   it.each([
     ["its next tick", (follower: DriverFixture) => follower.pass(tickMs)],
     ["a request", (follower: DriverFixture) => follower.node.applyDeferred()],
+    [
+      "a new watcher",
+      (follower: DriverFixture) => {
+        follower.node.changes.onNext(() => undefined);
+        follower.settle();
+      },
+    ],
   ])("defers a routine command until %s", (_, act) => {
     const { follower, commit, unapplied } = follow();
     expect(commit(routine)).toBe(1);
