@@ -83,13 +83,15 @@ export function namePage(
           ),
           table(
             queueLength > queue.length ? `Queue (first ${queue.length} of ${number(queueLength)})` : "Queue",
-            ["Session", "Waited", "Requested"],
+            ["Session", "Waited"],
             queue.map((waiting, at) => ({
               key: waiting.claimId,
               cells: [
                 [`${at + 1}. `, sessionLink(waiting), under(ownerLabel(waiting))],
-                duration(waiting.waitedMs),
-                "mode" in waiting ? waiting.mode : counted(waiting.permits, "permit"),
+                [
+                  duration(waiting.waitedMs),
+                  under("mode" in waiting ? waiting.mode : counted(waiting.permits, "permit")),
+                ],
               ],
             })),
             "No waiters.",
@@ -225,8 +227,10 @@ export function sessionPage(session: SessionView, hasLeader: boolean): Child {
     claim.resources.map((resource, at) => ({
       key: `${claim.claimId} ${at}`,
       cells: [
-        resourceLink(resource),
-        claim.state === "held" ? "held" : `waiting at position ${claim.position}`,
+        [
+          resourceLink(resource),
+          under(claim.state === "held" ? "held" : `waiting at position ${claim.position}`),
+        ],
         duration(claim.state === "held" ? claim.heldMs : claim.waitedMs),
       ],
     })),
@@ -242,7 +246,7 @@ export function sessionPage(session: SessionView, hasLeader: boolean): Child {
     part("p", {}, metadataOf(metadata)),
     table(
       claimCount > claims.length ? `Claims (first ${claims.length} of ${number(claimCount)})` : "Claims",
-      ["Name", "State", "Duration"],
+      ["Name", "Duration"],
       rows,
       "No held or waiting claims.",
     ),

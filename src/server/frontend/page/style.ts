@@ -52,7 +52,8 @@ header, main { max-width: 76rem; margin: auto; padding: 0.75rem 1rem; }
 header { display: flex; flex-wrap: wrap; align-items: center; gap: 0.5rem 1rem; }
 @media (max-width: 40rem) {
   header #search, header nav { order: 1; flex-basis: 100%; justify-content: space-between; }
-  .at { margin-left: auto; }
+  body > header nav { gap: 0 0.5rem; font-size: 0.9rem; }
+  header .at { margin-left: auto; }
 }
 noscript { display: block; max-width: 76rem; margin: auto; padding: 0 1rem; }
 @media (scripting: none) {

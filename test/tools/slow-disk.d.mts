@@ -1,0 +1,2 @@
+export function slowDiskLauncher(delayMs: number): readonly string[];
+export function maybeDelaySyncs(): void;
