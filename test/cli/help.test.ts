@@ -37,6 +37,7 @@ test("the CLI has exactly the expected commands", () => {
     "holdfast release",
     "holdfast try",
     "holdfast ls",
+    "holdfast why",
     "holdfast show",
     "holdfast history",
     "holdfast watch",

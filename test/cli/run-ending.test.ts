@@ -2,6 +2,7 @@
 import { afterEach, beforeEach, expect, it, vi } from "vitest";
 import { CliError } from "../../src/cli/exit-codes.ts";
 import { finish } from "../../src/cli/run/finish.ts";
+import { Monitoring } from "../../src/cli/run/monitoring.ts";
 import { type Supervised, supervise } from "../../src/cli/run/supervise.ts";
 import { holdPolicyOf } from "../../src/clients/typescript/acquire/hold-policy.ts";
 
@@ -50,13 +51,23 @@ it("notices that killed leftovers have exited before --max-hold ends the hold", 
   expect(ended.mock.calls).toMatchObject([[{ child, cause: undefined }]]);
 });
 
+function finishStep(parts: object, stepSession: object) {
+  const policy = holdPolicyOf({ ...hold, session: "named", scope: "named-holder", isReused: false });
+  const held = { hold: { ...hold, policy } };
+  const monitoring = new Monitoring(parts as never, stepSession as never, held.hold as never);
+  return finish(
+    { ...parts, monitoring } as never,
+    held as never,
+    { child, session: stepSession } as never,
+    undefined,
+  );
+}
+
 it("retries the report of a named holder's monitored step for --timeout", async () => {
   const client = { timeoutMs: 42_000, request: vi.fn(async () => ({ status: 200, body: {} })) };
   const parts = { client, plan: { name: "job", overdueAfterMs: 1_000 }, options: {}, signals, report };
-  const policy = holdPolicyOf({ ...hold, session: "named", scope: "named-holder", isReused: false });
-  const args = [parts, { hold: { ...hold, policy } }, { child, session }];
 
-  await finish(...(args as unknown as Parameters<typeof finish>));
+  await finishStep(parts, session);
 
   expect(client.request.mock.calls).toMatchObject([[{ method: "POST", timeoutMs: client.timeoutMs }]]);
 });
@@ -74,11 +85,9 @@ it.each([
     return { status: 200, body: {} };
   };
   const parts = { client: { request }, plan: { name: "job", ...job }, options: {}, signals, report };
-  const policy = holdPolicyOf({ ...hold, session: "named", scope: "named-holder", isReused: false });
   const renewed = { ...session, lease: () => ({ ttlUntilMs: now() + 6_000 }) };
-  const args = [parts, { hold: { ...hold, policy } }, { child, session: renewed }];
 
-  const ended = finish(...(args as unknown as Parameters<typeof finish>));
+  const ended = finishStep(parts, renewed);
   await vi.advanceTimersByTimeAsync(61_000);
 
   expect([(await ended).exitCode, accepted[0]]).toEqual([0, `/v1/claims/claim:${verb}`]);

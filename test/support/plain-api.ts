@@ -39,7 +39,7 @@ export async function openSession(url: string, token?: string, ttlMs = 3_600_000
     expect(batch).toMatchObject({ status: 200 });
     return batch.body.results ?? [];
   };
-  return { sessionRef, acquire };
+  return { sessionId, sessionRef, acquire };
 }
 
 /** Returns the reason of the first 503, if there is one. */

@@ -3,9 +3,10 @@
 import type { LockView, SemaphoreView } from "../../api/types.ts";
 import { printable } from "../../base/printable.ts";
 import { problemOf } from "../../clients/typescript/values/index.ts";
-import { type AttentionFacts, attentionOf, explainName } from "../../server/frontend/page/explain.ts";
+import { attentionOf, explainName } from "../../server/frontend/page/explain.ts";
 import type { Explanation, ExplanationClock } from "../../server/frontend/page/explanation.ts";
 import { loadAttentionFacts, type ReadView } from "../../server/frontend/page/load-facts.ts";
+import type { AttentionFacts } from "../../server/frontend/page/model.ts";
 import { mustSucceed } from "../api-failure.ts";
 import type { Online } from "../declare.ts";
 import { CliError, exitCodes } from "../exit-codes.ts";

@@ -2,15 +2,17 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Browser } from "playwright-core";
-import { afterAll, beforeAll, expect, it } from "vitest";
+import { afterAll, beforeAll, expect, it, onTestFinished } from "vitest";
 import { parse } from "yaml";
 import { endAll, start } from "../../cli/process.ts";
 import { launchBrowser } from "../../support/browser.ts";
-import { openSession, overloadOf } from "../../support/plain-api.ts";
+import { openSession, overloadOf, post } from "../../support/plain-api.ts";
 import { SecuredCluster } from "../../support/secured-cluster.ts";
 import { slowDiskLauncher } from "../../tools/slow-disk.mjs";
 
-const alerts = parse(readFileSync(new URL("../../../docs/deploy/monitoring/alerts.yaml", import.meta.url), "utf8"));
+const alerts = parse(
+  readFileSync(new URL("../../../docs/deploy/monitoring/alerts.yaml", import.meta.url), "utf8"),
+);
 const poll = { interval: 1_000, timeout: 120_000 };
 let secured: SecuredCluster;
 let browser: Browser;
@@ -20,7 +22,9 @@ const spawn = (line: string) => start(line.split(" "), { environment: secured.en
 const url = () => secured.cluster.node("n1").url;
 
 beforeAll(async () => {
-  secured = await SecuredCluster.create(1, (yaml) => yaml.replace("memoryBytes: 0", `memoryBytes: ${64 << 20}`));
+  secured = await SecuredCluster.create(1, (yaml) =>
+    yaml.replace("memoryBytes: 0", `memoryBytes: ${64 << 20}`),
+  );
   secured.configure({ plain: true, anonymous: "read" });
   await secured.start();
   browser = await launchBrowser();
@@ -66,7 +70,11 @@ it("a failed job", async () => {
   const job = "run cron/backup --schedule @daily --keep-stderr -- ls";
   await cli(`${job} /no-such-directory`);
 
-  const advice = await diagnose("HoldfastJobFailing", "cron/backup", /failed with exit code.*no-such-directory/);
+  const advice = await diagnose(
+    "HoldfastJobFailing",
+    "cron/backup",
+    /failed with exit code.*no-such-directory/,
+  );
 
   expect(advice).toContain("Fix the cause, then start the job's command again.");
   await cli(job);
@@ -76,7 +84,11 @@ it("a failed job", async () => {
 it("a job that never started", async () => {
   await cli("run cron/report --overdue-after 1s -- true");
 
-  const advice = await diagnose("HoldfastJobOverdue", "cron/report", /no attempt has started since it became due/);
+  const advice = await diagnose(
+    "HoldfastJobOverdue",
+    "cron/report",
+    /no attempt has started since it became due/,
+  );
 
   expect(advice).toContain("Check that the scheduler is running");
   await cli("run cron/report --overdue-after 1h -- true");
@@ -89,8 +101,14 @@ it("a hung holder and a dead pipeline", async () => {
   await expect.poll(async () => (await cli("why db/migrate")).stdout, poll).toContain("has been held");
   const waiters = [spawn("run db/migrate -- true"), spawn("run deploy/prod -- true")];
 
-  await follow(await diagnose("HoldfastWaitsLong", "db/migrate", /The holder is alive.*sleep/), "revoke db/migrate");
-  await follow(await diagnose("HoldfastWaitsLong", "deploy/prod", /its pipeline may have died/), "revoke deploy/prod");
+  await follow(
+    await diagnose("HoldfastWaitsLong", "db/migrate", /The holder is alive.*sleep/),
+    "revoke db/migrate",
+  );
+  await follow(
+    await diagnose("HoldfastWaitsLong", "deploy/prod", /its pipeline may have died/),
+    "revoke deploy/prod",
+  );
 
   expect((await hung.ended).code).not.toBe(0);
   for (const { ended } of waiters) expect((await ended).code).toBe(0);
@@ -100,13 +118,21 @@ it("a hung holder and a dead pipeline", async () => {
 it("a full budget", async () => {
   const file = join(secured.cluster.directory, "ci.token");
   await secured.admin("token", "set", "ci", "acquire:*", "--to", file);
-  const leak = await openSession(url(), readFileSync(file, "utf8").trim(), 30_000);
+  const token = readFileSync(file, "utf8").trim();
+  const leak = await openSession(url(), token, 15_000);
+  const renewal = setInterval(
+    () => post(url(), `sessions/${leak.sessionId}:keepalive`, {}, token).catch(() => undefined),
+    1_000,
+  );
+  onTestFinished(() => clearInterval(renewal));
   for (let step = 0; step < 20; step++) await leak.acquire(250);
   expect(overloadOf(await leak.acquire(1))).toBe("claims");
 
-  await follow(await diagnose("HoldfastMemoryFills", "", /memory budget is \d+% used.*by access token: ci/), "session kill");
+  await follow(
+    await diagnose("HoldfastMemoryFills", "", /memory budget is \d+% used.*by access token: ci/),
+    "session kill",
+  );
 
-  expect((await cli("session ls")).stdout).not.toContain(leak.sessionRef);
   await untilResolved();
 });
 

@@ -19,11 +19,21 @@ async function fill(url: string, token: string): Promise<void> {
   }
   const { sessionId } = (await post(url, "sessions", { ttlMs: 3_600_000 }, token)).body;
   const jobs = Array.from({ length: 997 }, (_, i) => `${directoryOf(i)}/job/${i}`);
-  for (const [i, lock] of [hostile, "classified/needle", `team/\u202e${"w".repeat(500)}`, ...jobs].entries()) {
+  for (const [i, lock] of [
+    hostile,
+    "classified/needle",
+    `team/\u202e${"w".repeat(500)}`,
+    ...jobs,
+  ].entries()) {
     const claim = { sessionId, claimId: `job-attempt-number-${i}` };
     await post(url, "claims", { ...claim, lock }, token);
     await post(url, `claims/${claim.claimId}:start-job`, { sessionId, overdueAfterMs: 3_600_000 }, token);
-    await post(url, "batch", { operations: [{ op: "release", ...claim, outcome: i < 3 ? "failed" : "succeeded" }] }, token);
+    await post(
+      url,
+      "batch",
+      { operations: [{ op: "release", ...claim, outcome: i < 3 ? "failed" : "succeeded" }] },
+      token,
+    );
   }
 }
 
@@ -55,12 +65,14 @@ it("a large cluster's page shows only the permitted names, and gives axe-core no
   const page = await browser.newPage({ viewport: { width: 375, height: 800 } });
   const bodies: Promise<string>[] = [];
   page.on("response", (response) => bodies.push(response.text().catch(() => "")));
+  // axe-core takes a whole core, so it gets a pass of its own.
+  let audits = false;
   const timed = async (title: string, act: () => Promise<unknown>, heading: string) => {
     const startedMs = performance.now();
     await act();
-    await page.waitForFunction(`[...document.querySelectorAll("h1, h2")].some((h) => h.textContent === "${heading}")`);
+    await expect.poll(() => page.locator("h1, h2").allTextContents(), { interval: 20 }).toContain(heading);
     console.log(`${title}: ${Math.round(performance.now() - startedMs)} ms`);
-    expect(await audit(page), title).toEqual([]);
+    if (audits) expect(await audit(page), title).toEqual([]);
     expect(await page.evaluate("document.documentElement.scrollWidth"), title).toBe(375);
   };
   const click = (name: string, heading: string) =>
@@ -84,6 +96,8 @@ it("a large cluster's page shows only the permitted names, and gives axe-core no
 
   console.log("keepalives without the page:", await keepAliveDuring(url, tokenOf("admin"), sleep(5_000)));
   console.log("keepalives with the page:", await keepAliveDuring(url, tokenOf("admin"), browse()));
+  audits = true;
+  await browse();
 
   await page.close();
   const received = (await Promise.all(bodies)).join();

@@ -238,7 +238,7 @@ describe("benchmark arguments", () => {
 
   it("cause a usage error if they are invalid", () => {
     for (const invalid of [
-      ["--only", "W11"],
+      ["--only", "W99"],
       ["--clients", "0"],
       ["--beside", "A="],
       ["--nope"],

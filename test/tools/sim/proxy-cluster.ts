@@ -201,6 +201,7 @@ function createScriptedNode(self: ProxyNode, { scheduler, random }: ProxyCluster
     else scheduler.after(random.pick([1, 500]), () => reply(notLeading() ?? applied));
   };
   const node: Partial<HoldfastNode> = {
+    applyDeferred: () => undefined,
     get term() {
       return self.term;
     },

@@ -1,26 +1,16 @@
 /** Explains one name, and lists what needs attention. `holdfast why` and the status page share both. Pure. */
-import type { ClusterView, JobsView, JobView } from "../../../api/types.ts";
+import type { ClusterView, JobView } from "../../../api/types.ts";
 import { explainJob } from "./explain-job.ts";
 import { explainLock } from "./explain-lock.ts";
 import { type Explanation, type ExplanationClock, type NextStep, operandOf, those } from "./explanation.ts";
 import { counted, listed, number } from "./format.ts";
 import { healthOf } from "./health.ts";
-import type { NamedView } from "./model.ts";
+import type { AttentionFacts, NamedView } from "./model.ts";
 
 export interface NameFacts {
   readonly item: NamedView;
   /** Undefined unless the lock is a monitored job. */
   readonly job?: JobView | undefined;
-}
-
-export interface AttentionFacts {
-  readonly cluster: ClusterView;
-  /** The first page, which starts with the overdue and failing jobs. */
-  readonly jobs?: JobsView | undefined;
-  /** The names with the longest waits and delays. */
-  readonly names: readonly NamedView[];
-  /** Sentences that say what was not checked. */
-  readonly omitted: readonly string[];
 }
 
 export interface Attention {

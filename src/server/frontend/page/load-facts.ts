@@ -1,10 +1,9 @@
 /** Loads what `explain.ts` needs. The status page reads from its own node, and `holdfast why` from the leader. */
 import type { ClusterView, JobsView, OldestView } from "../../../api/types.ts";
 import { isAfterLoss } from "./components.ts";
-import type { AttentionFacts } from "./explain.ts";
 import { longWaitMs } from "./explain-lock.ts";
 import { those } from "./explanation.ts";
-import { itemName, type NamedView } from "./model.ts";
+import { type AttentionFacts, itemName, type NamedView } from "./model.ts";
 
 /** Resolves with the response's body, or with undefined if there is no such object or route. */
 export type ReadView = <View extends object>(

@@ -12,7 +12,6 @@ import type {
   SemaphoreView,
   SessionView,
 } from "../../../api/types.ts";
-import type { AttentionFacts } from "./explain.ts";
 import type { PageLocation } from "./location.ts";
 
 export type NamedView = LockView | SemaphoreView;
@@ -66,6 +65,16 @@ export type PageContent =
   | { readonly kind: "session"; readonly session: SessionView }
   /** `why` is a sentence that explains why there is nothing to show. */
   | { readonly kind: "nothing"; readonly why: string };
+
+export interface AttentionFacts {
+  readonly cluster: ClusterView;
+  /** The first page, which starts with the overdue and failing jobs. */
+  readonly jobs?: JobsView | undefined;
+  /** The names with the longest waits and delays. */
+  readonly names: readonly NamedView[];
+  /** Sentences that say what was not checked. */
+  readonly omitted: readonly string[];
+}
 
 export interface NamesContent {
   readonly kind: "names";
