@@ -63,13 +63,13 @@ function finishStep(parts: object, stepSession: object) {
   );
 }
 
-it("retries the report of a named holder's monitored step for --timeout", async () => {
-  const client = { timeoutMs: 42_000, request: vi.fn(async () => ({ status: 200, body: {} })) };
+it("retries the report of a named holder's monitored step until its lease expires", async () => {
+  const client = { request: vi.fn(async () => ({ status: 200, body: {} })) };
   const parts = { client, plan: { name: "job", overdueAfterMs: 1_000 }, options: {}, signals, report };
 
-  await finishStep(parts, session);
+  await finishStep(parts, { ...session, lease: () => ({ ttlUntilMs: now() + 42_000 }) });
 
-  expect(client.request.mock.calls).toMatchObject([[{ method: "POST", timeoutMs: client.timeoutMs }]]);
+  expect(client.request.mock.calls).toMatchObject([[{ method: "POST", timeoutMs: 42_000 }]]);
 });
 
 it.each([

@@ -41,7 +41,7 @@ const leaderOnlyRequests = [
   ["POST", "/v1/claims/c:shrink", { permits: 1 }],
   ["POST", "/v1/claims/c:note", { note: "x" }],
   ["POST", "/v1/claims/c:reserve-note", { note: "x" }],
-  ["POST", "/v1/claims/c:start-attempt", { attemptId: "a" }],
+  ["POST", "/v1/claims/c:start-attempt", { attemptId: "attempt-1" }],
   ["POST", "/v1/claims/c:start-job", { overdueAfterMs: 1_000 }],
   ["POST", "/v1/claims/c:report", { outcome: "failed" }],
   ["GET", "/v1/jobs?prefix=a", undefined],

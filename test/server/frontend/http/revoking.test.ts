@@ -132,7 +132,7 @@ it("every claim route treats a claim as unknown if the caller is not allowed to 
     "shrink-claim": { sessionId: mine, permits: 1 },
     "write-note": { sessionId: mine, note: "x" },
     "reserve-note": { sessionId: mine, note: "x" },
-    "start-attempt": { sessionId: mine, attemptId: "a" },
+    "start-attempt": { sessionId: mine, attemptId: "attempt-1" },
     "start-job": { sessionId: mine, overdueAfterMs: 1_000 },
     "report-job": { sessionId: mine, outcome: "failed" },
     "revoke-claim": { reason: "x" },

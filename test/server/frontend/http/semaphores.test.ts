@@ -195,7 +195,6 @@ describe("semaphore permits", () => {
           sessionRef: expect.any(String),
           label: "mine",
           heldMs: expect.any(Number),
-          lease: { ttlMs: 15_000, expiresInMs: expect.any(Number), named: false },
           metadata: {},
         },
       ],
