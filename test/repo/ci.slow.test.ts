@@ -24,6 +24,7 @@ function createCheckout() {
   for (const file of [".ci/install", "tools/node/node_modules/.bin/node"]) write(file, "#!/bin/sh\n");
   for (const file of ["tools/first/npm", "tools/first/npx"]) write(file, npm);
   write("test/tools/chaos/cli.mjs", 'console.log("1 passed, 0 failed, 0 skipped");');
+  write("test/tools/bench/cost/budget.json", "{}");
   write("src/a.ts", "");
   write(".gitignore", "test/calls\ntest/.artifacts\n");
   const run = (args: string[], variables = {}) => {
@@ -58,12 +59,12 @@ it("--full samples nothing, and --resume reruns the quick stages and the failed 
   write("test/fixed.test.ts", "");
   const second = run(["--full", "--resume"]);
 
-  expect(first).toMatchObject({ status: 1, summary: "13 passed, 1 failed, 0 skipped" });
+  expect(first).toMatchObject({ status: 1, summary: "14 passed, 1 failed, 0 skipped" });
   expect(first.calls).not.toMatch(/^3: /m);
   expect(second).toMatchObject({
     status: 0,
     stages: ["check", "test", "slow"],
-    summary: "14 passed, 0 failed, 0 skipped",
+    summary: "15 passed, 0 failed, 0 skipped",
   });
 });
 
