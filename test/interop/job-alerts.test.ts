@@ -31,7 +31,7 @@ it.skipIf(prometheus === undefined)(
     const environment = { HOLDFAST_ENDPOINTS: cluster.urls.join(), HOLDFAST_TOKEN: worker };
     const run = (name: string, overdueAfter: string, ...args: string[]) =>
       start(["run", `cron/${name}`, "--overdue-after", overdueAfter, ...args], { environment });
-    const alerts = async (selector = 'ALERTS{alertname=~"HoldfastJob.*"}') =>
+    const alerts = async (selector = 'ALERTS{alertname=~"HoldfastJob.*",alertstate="firing"}') =>
       (await query(selector))
         .map(({ metric }) => `${metric["job"]} ${metric["alertname"]} ${metric["lock"]}`)
         .sort();

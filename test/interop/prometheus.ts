@@ -1,7 +1,7 @@
 /** Runs Prometheus with the shipped rules until the test ends. */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { writeFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { onTestFinished } from "vitest";
 import { stringify } from "yaml";
@@ -17,12 +17,16 @@ type Series = { readonly metric: Readonly<Record<string, string>>; readonly valu
 export async function startPrometheus(cluster: Cluster, token: string) {
   const targets = cluster.urls.map((url) => new URL(url).host);
   const config = join(cluster.directory, "prometheus.yml");
+  const rules = join(cluster.directory, "alerts.yaml");
+  const shipped = readFileSync(join(root, "docs/deploy/monitoring/alerts.yaml"), "utf8");
+  // The promtool tests cover the real delays of the job alerts.
+  writeFileSync(rules, shipped.replace(/(alert: HoldfastJob.*? for:) \w+/gs, "$1 2s"));
   const scrape = { static_configs: [{ targets }] };
   writeFileSync(
     config,
     stringify({
       global: { scrape_interval: "1s", evaluation_interval: "1s" },
-      rule_files: [join(root, "docs/deploy/monitoring/alerts.yaml")],
+      rule_files: [rules],
       scrape_configs: [
         { job_name: "named", ...scrape, authorization: { credentials: token } },
         { job_name: "unnamed", ...scrape },

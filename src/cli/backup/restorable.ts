@@ -61,7 +61,7 @@ export function tokenNamesOf({ tokens }: LockState): readonly string[] {
 /** Describes what a restore does to clients and to their tokens. */
 export function formatRestoreWarnings(state: LockState): string {
   const lines = [
-    `This creates a new cluster: ${countSessions(state)} sessions will end, and fencing tokens resume far above the old ones.`,
+    `This creates a new cluster: ${countSessions(state)} ${countSessions(state) === 1 ? "session" : "sessions"} will end, and fencing tokens resume far above the old ones.`,
     "Clients of the old cluster may act on their locks until their leases expire. Stop them, or wait for the longest TTL in use to elapse after the old cluster stopped.",
   ];
   const names = tokenNamesOf(state);

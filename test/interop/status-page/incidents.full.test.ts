@@ -84,11 +84,7 @@ it("a failed job", async () => {
 it("a job that never started", async () => {
   await cli("run cron/report --overdue-after 1s -- true");
 
-  const advice = await diagnose(
-    "HoldfastJobOverdue",
-    "cron/report",
-    /no attempt has started since it became due/,
-  );
+  const advice = await diagnose("HoldfastJobOverdue", "cron/report", /it has not run since it became due/);
 
   expect(advice).toContain("Check that the scheduler is running");
   await cli("run cron/report --overdue-after 1h -- true");

@@ -34,7 +34,7 @@ const causes = {
   none: "",
   failed: "an attempt did not succeed",
   unfinished: "its attempt has not finished",
-  unstarted: "no attempt has started since it became due",
+  unstarted: "it has not run since it became due",
   clock: "its record has a time in the future",
 } as const;
 
@@ -134,7 +134,7 @@ function stepsFor(
         {
           text: isLockBusy
             ? `The job cannot start until its lock is free. If no run is waiting by then, ${rerun}`
-            : `Check that the scheduler is running on the job's hosts, and read its log or mail for errors. Then ${rerun}`,
+            : `Check that the scheduler is running on the job's hosts, and read its log or mail for errors.${schedule === undefined ? " If the job has a key, check that it changes: a skipped run does not count." : ""} Then ${rerun}`,
         },
         {
           text: "If the job is retired, stop monitoring it.",

@@ -11,8 +11,8 @@ import { itemName, type NamedView } from "./model.ts";
 /** A wait or a delay needs attention from this length on. */
 export const longWaitMs = 60_000;
 
-/** A running step of a named holder renews more often than this, if it is a `holdfast run`. */
-const idleHolderMs = 10_000;
+/** An older renewal does not show that the holder is alive. With a long TTL, healthy holders renew less often. */
+const recentMs = 15_000;
 
 type Findings = Pick<Explanation, "state" | "summary" | "details" | "steps">;
 
@@ -39,9 +39,9 @@ export function explainLock(item: NamedView, clock: ExplanationClock, isSuspect 
   };
 }
 
-/** Returns undefined if only standbys wait. A list has no `queue`. */
-function longestWaitOf({ queue, queueLength, waitedMs }: NamedView): number | undefined {
-  const areStandbys = queue?.length === queueLength && queue.every(({ standby }) => standby);
+/** Returns undefined if all listed waiters are standbys. A list has no `queue`. */
+function longestWaitOf({ queue, waitedMs }: NamedView): number | undefined {
+  const areStandbys = queue?.every(({ standby }) => standby);
   return areStandbys ? undefined : waitedMs;
 }
 
@@ -91,7 +91,7 @@ function explainHeld(item: NamedView, holder: HolderView, isInTheWay: boolean): 
       ...chain.map(describeWait),
       revoke && `An operator has revoked the hold (${revoke.reason}). It ends in ${duration(revoke.leftMs)}.`,
     ),
-    steps: revoke === undefined && (isInTheWay || livenessOf(holder) === "idle") ? steps : [],
+    steps: revoke === undefined && isInTheWay ? steps : [],
   };
 }
 
@@ -115,8 +115,8 @@ function describeWait(
 function livenessOf({ lease }: HolderView): "alive" | "idle" | "silent" | "unknown" {
   if (lease === undefined) return "unknown";
   const silentMs = lease.ttlMs - lease.expiresInMs;
-  if (lease.named && silentMs > idleHolderMs) return "idle";
-  return silentMs > lease.ttlMs / 2 ? "silent" : "alive";
+  if (lease.named && silentMs > recentMs) return "idle";
+  return silentMs > lease.ttlMs / 2 ? "silent" : silentMs > recentMs ? "unknown" : "alive";
 }
 
 function describeLiveness(holder: HolderView): string | undefined {
@@ -124,9 +124,10 @@ function describeLiveness(holder: HolderView): string | undefined {
   const [silence, left] = [duration(ttlMs - expiresInMs), duration(expiresInMs)];
   return {
     alive: `The holder is alive: it renewed its lease ${silence} ago.`,
-    idle: `This named holder has not renewed its lease for ${silence}. It may be between two steps, or its pipeline may have died. The lease expires in ${left}.`,
+    idle: `This named holder has not renewed its lease for ${silence}. It may be working or between two steps, or its pipeline may have died. The lease expires in ${left}.`,
     silent: `The holder has not renewed its lease for ${silence}, and may have died. The lease expires in ${left}.`,
-    unknown: undefined,
+    unknown:
+      holder.lease && `The holder last renewed its lease ${silence} ago. The lease expires in ${left}.`,
   }[livenessOf(holder)];
 }
 
@@ -160,9 +161,11 @@ function explainDelay(item: NamedView, { nowMs, formatTime }: ExplanationClock):
   const last = "lock" in item ? item.delayedBy : undefined;
   const why = item.handBacks?.length
     ? "This is a hand-back: the last holder has not confirmed that it has stopped, so the cluster waits for its lease to expire."
-    : isAfterLoss(item)
-      ? "This is the lock-delay, which lets the last holder's requests drain. It cannot be shortened."
-      : "The last holder has requested a minimum hold time (--at-least). It cannot be shortened.";
+    : "semaphore" in item
+      ? "This is a lock-delay or a minimum hold time (--at-least). It cannot be shortened."
+      : isAfterLoss(item)
+        ? "This is the lock-delay, which lets the last holder's requests drain. It cannot be shortened."
+        : "The last holder has requested a minimum hold time (--at-least). It cannot be shortened.";
   return {
     state: "delayed",
     summary:

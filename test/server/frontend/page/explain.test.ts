@@ -38,6 +38,7 @@ describe("a lock's explanation", () => {
       "may still be alive",
       "--holder-is-gone",
     ],
+    [{ lease: { ttlMs: 900_000, expiresInMs: 800_000, named: false } }, "may be alive", "--reason hangs"],
     [{}, "may be alive", "--reason hangs"],
   ])("says whether the holder is alive when it offers a revoke (%j)", (holder, text, option) => {
     expect(explainName({ item: held(holder) }, clock)).toMatchObject({
@@ -51,8 +52,13 @@ describe("a lock's explanation", () => {
     });
   });
 
-  it("does not count standbys as a problem", () => {
-    expect(explainName({ item: held({}, true) }, clock)).toMatchObject({ level: "ok", steps: [] });
+  it("does not count standbys as a problem, even behind a named holder that renews rarely", () => {
+    const item = {
+      ...held({ lease: { ttlMs: 900_000, expiresInMs: 800_000, named: true } }, true),
+      queueLength: 101,
+    };
+
+    expect(explainName({ item }, clock)).toMatchObject({ level: "ok", steps: [] });
   });
 
   it("leads to the end of a chain of waits, instead of blaming the holder", () => {
@@ -116,7 +122,7 @@ describe("a job's explanation", () => {
   } as const;
 
   it.each([
-    [{}, "no attempt has started"],
+    [{}, "it has not run"],
     [{ runningSince: at("03:00") }, "has not finished"],
     [{ failures: 1, runs: [failure] }, "exit code 3"],
     [{ overdueAt: at("23:00") }, "in the future"],
