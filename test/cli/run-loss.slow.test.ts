@@ -35,7 +35,7 @@ const released = { claimId: "3f9a_1", state: "ended", reason: "released" };
 
 type Handlers = Partial<
   Record<
-    "open" | "read" | "keep" | "acquire" | "release" | "close" | "lock" | "reserve",
+    "open" | "read" | "keep" | "acquire" | "release" | "close" | "lock" | "reserve" | "start",
     (request: StubRequest) => StubResponse
   >
 >;
@@ -44,6 +44,7 @@ function kindOf({ method, url }: StubRequest): keyof Handlers | "cluster" {
   if (url.endsWith(":keepalive")) return "keep";
   if (url.endsWith(":acquire")) return "acquire";
   if (url.endsWith(":reserve-note")) return "reserve";
+  if (url.endsWith(":start-attempt")) return "start";
   if (url.startsWith("/v1/locks/")) return "lock";
   if (url.startsWith("/v1/cluster")) return "cluster";
   if (url.startsWith("/v1/claims/")) return "release";
@@ -61,6 +62,7 @@ async function serve(handlers: Handlers): Promise<Stub> {
     close: { status: 200, body: {} },
     lock: { status: 200, body: { lock: "a" } },
     reserve: { status: 200, body: { claimId: "3f9a_1", done: false, note: "" } },
+    start: { status: 200, body: { due: true, warnings: [] } },
     cluster: { status: 200, body: { members: [], settings: { lockDelayMs: 5000 } } },
   };
   stub = await createStub((request) => {
