@@ -10,6 +10,7 @@ const prompt = "<prompt>\n";
 /** Masks what the tutorials say will differ: progress messages, times, hosts and fencing tokens. */
 function normalized(output: string): string {
   return output
+    .replace(/^no response yet; .*\n/gm, "")
     .replace(/^holdfast: .*\n( {2}.*\n)*/gm, "")
     .replace(/\d{4}-\d\d-\d\d[T ][\d:]{8}(Z| [\w+-]+(:\d\d)?)/g, "TIME")
     .replace(/' in \S+\)/g, "' in ZONE)")
