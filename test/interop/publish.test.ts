@@ -46,14 +46,13 @@ describe(".ci/publish", () => {
         ?.sort(),
     ).toEqual([
       "chart-holdfast-1.2.3.tar.gz",
-      "chart-holdfast-1.2.3.tgz",
       "holdfast-1.2.3-linux-arm64.tar.gz",
       "holdfast-1.2.3-linux-x64.tar.gz",
       "holdfast-1.2.3.cdx.json",
       "holdfast-1.2.3.tgz",
       "holdfast_client-1.2.3.tar.gz",
     ]);
-    expect(shell("tar -xzOf out/chart-*.tgz holdfast/values.yaml")).toContain(
+    expect(shell("tar -xzOf out/chart-*.tar.gz holdfast/values.yaml")).toContain(
       "\nimage: registry.example/owner/locks:1.2.3\n",
     );
   });
