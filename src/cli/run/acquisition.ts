@@ -46,6 +46,15 @@ export function enclosingHolder({ options: { as } }: RunParts): string {
   return as === undefined ? "the enclosing run" : printable(as);
 }
 
+/** If a monitored job hangs, it becomes overdue. Its spare hosts are not a second problem. */
+function isStandby({ plan }: RunParts): boolean {
+  return plan.isElection || (plan.schedule ?? (plan.once && plan.overdueAfterMs)) !== undefined;
+}
+
+function needsGuard({ plan }: RunParts, { hold }: HeldClaim): boolean {
+  return (plan.once ?? plan.schedule) !== undefined && hold.policy.releasedBy !== "caller";
+}
+
 /** The request fields shared by the main claim and the claim for the `--once` guard lock. */
 type Waiting = Pick<ClaimRequest, "client" | "deadline" | "waiting" | "metadata">;
 
@@ -106,9 +115,15 @@ export class Acquisition {
       held === undefined
         ? isElection || schedule !== undefined
         : schedule !== undefined && held.hold.policy.releasedBy === "caller";
+    // Without its guard lock, a job has made no attempt.
+    const lacksGuard = held !== undefined && needsGuard(this.#parts, held) && this.#guardHeld === undefined;
     if (session.hasLapsed || (mayRetry && jobReport.outcome === "failed" && jobReport.exitCode === undefined))
-      return this.#freeInBackground(session, held, started?.complete(jobReport) ?? jobReport);
-    if (held !== undefined)
+      return this.#freeInBackground(
+        session,
+        held,
+        lacksGuard ? undefined : (started?.complete(jobReport) ?? jobReport),
+      );
+    if (held !== undefined && !lacksGuard)
       await (started ?? new Monitoring(this.#parts, session, held.hold)).maybeSend(jobReport, releaseMsMax);
     await abandon(this.#parts.client, session, held);
   }
@@ -192,8 +207,7 @@ export class Acquisition {
       ...rank,
       scope,
       enclosing: readEnclosing(),
-      // If a monitored job hangs, it becomes overdue. Its spare hosts are not a second problem.
-      isStandby: plan.isElection || (plan.schedule ?? (plan.once && plan.overdueAfterMs)) !== undefined,
+      isStandby: isStandby(this.#parts),
       signal,
     };
     const isOrphaned = (): Promise<boolean> => isOrphanedIn(client, session.id, signal);
@@ -215,10 +229,7 @@ export class Acquisition {
     this.#reportAcquired(held);
     const claimIds = [...new Set([...holds, held.hold].map(({ claimId }) => claimId))];
     const acquired = { ...opened, owner, held, lockDelayMs, claimIds, guard: undefined };
-    const isShared = held.hold.policy.releasedBy !== "caller";
-    return (plan.once ?? plan.schedule) !== undefined && isShared
-      ? this.#guard(acquired, holds, signal)
-      : acquired;
+    return needsGuard(this.#parts, held) ? this.#guard(acquired, holds, signal) : acquired;
   }
 
   /**
@@ -243,6 +254,7 @@ export class Acquisition {
       maxHoldMs: undefined,
       owner: undefined,
       scope: "session",
+      isStandby: isStandby(this.#parts),
       signal,
     } as const;
     this.#guardHeld = await this.#wait(name, (waiting) => claim({ ...request, ...waiting }));

@@ -44,7 +44,7 @@ type job struct {
 }
 
 func (c *Client) once(ctx context.Context, name string, j job, work Work, options []LockOption) (ran bool, err error) {
-	state := &workRun{isJob: true}
+	state := &workRun{isJob: true, lacksGuard: c.isNamed()}
 	run := func(ctx context.Context, l *Lock) error {
 		if isDue, err := j.start(ctx, l, &state.attempt); err != nil || !isDue {
 			state.isSkipped = err == nil
@@ -81,10 +81,13 @@ func (c *Client) once(ctx context.Context, name string, j job, work Work, option
 	}
 	// All clients of a named holder share the hold, so a guard lock in a private session serializes their jobs.
 	err = c.runWork(ctx, l, state, func(ctx context.Context, _ *Lock) error {
-		guard, err := c.unnamed.Lock(ctx, l.firstLock()+"#once", func(spec *claimSpec) { spec.maxWait = l.spec.maxWait })
+		guard, err := c.unnamed.Lock(ctx, l.firstLock()+"#once", func(spec *claimSpec) {
+			spec.maxWait, spec.newFields = l.spec.maxWait, l.spec.newFields // A standby also waits for its guard as one.
+		})
 		if err != nil {
 			return err
 		}
+		state.lacksGuard = false
 		l.guard.Store(guard)
 		return guard.runAndUnlock(ctx, func(ctx context.Context, _ *Lock) error {
 			defer l.guard.Store(nil)

@@ -19,6 +19,7 @@ func (t *termination) Error() string { return t.detail }
 type workRun struct {
 	attempt      attempt
 	isJob        bool // A run-once job starts its attempt itself, once it has its guard lock.
+	lacksGuard   bool // The job has not been granted its guard lock, so there is no attempt to report.
 	isTerm       bool
 	isSkipped    bool
 	isRecording  bool  // The work has succeeded under a valid hold.
@@ -29,6 +30,8 @@ type workRun struct {
 func outcomeOf(run workRun, loss, err error, wasAskedToStop bool) (outcome, cause string) {
 	var ended *termination
 	switch {
+	case run.lacksGuard:
+		return "", ""
 	case run.isTerm && (err == nil || wasAskedToStop || errors.Is(loss, ErrLost)):
 		return "", ""
 	case run.isTerm:

@@ -15,6 +15,7 @@ var errShutdownPending = errors.New("the shutdown continues after the work that 
 // returns nil once the last lock is released. Stop your server or queue consumer first.
 //
 // A run-once job that is running under a leader's context delays the end of that context, for at most half the time until the deadline.
+// Without a deadline, the limit is 15 seconds.
 //
 // If ctx ends first, Shutdown notifies the remaining holders and returns the context's error. Their locks become available when the session
 // has expired and the lock-delay has passed, even if Close is called afterwards. If Close aborts the shutdown, it returns ErrClosed.
@@ -49,9 +50,11 @@ func (c *Client) BeginShutdown(ctx context.Context) {
 }
 
 func (c *Client) finishShutdown(ctx context.Context) error {
+	grace := c.drain.defaultGrace
 	if deadline, ok := ctx.Deadline(); ok {
-		defer time.AfterFunc(time.Until(deadline)/2, c.drain.passHalfway).Stop()
+		grace = time.Until(deadline) / 2
 	}
+	defer time.AfterFunc(grace, c.drain.passHalfway).Stop()
 	select {
 	case <-c.drain.settled:
 	case <-ctx.Done():
@@ -92,8 +95,9 @@ type drain struct {
 	settled chan struct{} // Closed once result is final.
 	result  error         // Nil if the client has drained, ErrClosed if Close came first, or else the error of Shutdown's context.
 
-	halfway     context.Context // Ends when half of a shutdown's time has passed.
-	passHalfway context.CancelFunc
+	halfway      context.Context // Ends when half of a shutdown's time has passed.
+	passHalfway  context.CancelFunc
+	defaultGrace time.Duration // The time until halfway if there is no deadline. A job may be waiting for its term to end.
 
 	mutex     sync.Mutex // No other mutex is acquired under it.
 	count     int
@@ -101,7 +105,7 @@ type drain struct {
 }
 
 func newDrain() *drain {
-	d := &drain{settled: make(chan struct{})}
+	d := &drain{settled: make(chan struct{}), defaultGrace: 15 * time.Second}
 	d.ctx, d.cancel = context.WithCancelCause(context.Background())
 	d.halfway, d.passHalfway = context.WithCancel(context.Background())
 	return d

@@ -75,6 +75,24 @@ func TestShutdownStopsALeaderBetweenTwoJobs(t *testing.T) {
 	check(t, client.Shutdown(background))
 }
 
+func TestShutdownWithoutADeadlineInterruptsALeadersJob(t *testing.T) {
+	t.Parallel()
+	client := newClient(t, Options{})
+	client.drain.defaultGrace = time.Millisecond
+	err := client.Elect(background, t.Name(), "", func(ctx context.Context, _ *Lock) error {
+		_, err := client.Once(ctx, t.Name()+"/job", "k", func(ctx context.Context, _ *Lock) error {
+			client.BeginShutdown(background)
+			<-ctx.Done()
+			return nil
+		})
+		return err
+	})
+	if !errors.Is(err, ErrClosed) {
+		t.Error(err)
+	}
+	check(t, client.Shutdown(background))
+}
+
 func TestMaxWaitLimitsOnlyTheWait(t *testing.T) {
 	t.Parallel()
 	client := newClient(t, Options{})

@@ -157,6 +157,9 @@ final class JavaDriver {
     if (request.containsKey("maxHoldMs")) {
       wanted = wanted.maxHold(duration("maxHoldMs"));
     }
+    if (request.containsKey("waitMs")) {
+      wanted = wanted.waitAtMost(duration("waitMs"));
+    }
     if (request.containsKey("overdueAfterMs")) {
       wanted = wanted.overdueAfter(duration("overdueAfterMs"));
     }

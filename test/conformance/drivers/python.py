@@ -168,6 +168,7 @@ class Driver:
         def run():
             options = {
                 "max_hold": seconds(request.get("maxHoldMs")),
+                "wait": seconds(request.get("waitMs")),
                 "overdue_after": seconds(request.get("overdueAfterMs")),
                 "keep_error": "keepsError" in request,
             }

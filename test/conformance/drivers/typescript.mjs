@@ -80,6 +80,7 @@ const operations = {
     leads,
     fails,
     failsOnSignal,
+    waitMs,
     maxHoldMs,
     overdueAfterMs,
     schedule,
@@ -99,7 +100,7 @@ const operations = {
       if (releases) await lock.release();
       if (fails || failsOnSignal) throw new Error(`the work failed: ${lock.jobKey}`);
     };
-    const options = { maxHoldMs, overdueAfterMs, keepError: keepsError };
+    const options = { waitMs, maxHoldMs, overdueAfterMs, keepError: keepsError };
     if (leads !== undefined)
       await holdfast.elect(leads, (term) => holdfast.once(name, key, work).then(() => aborted(term.signal)));
     else if (via === "once")

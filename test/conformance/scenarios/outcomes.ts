@@ -216,6 +216,27 @@ export const outcomes: readonly Scenario[] = [
     },
   },
   {
+    title: "reports nothing for a job that never gets its guard lock, and waits for that as a standby",
+    needs: ["outcomes", "named"],
+    prepare: untilJobsAreSupported,
+    async run(scene) {
+      const job = { name: scene.name("job"), via: "once", ...monitored };
+      const guard = `${job.name}#once`;
+      const first = await beginStep(scene, longTtlMs, job);
+      const { client } = await scene.client({ as: scene.name("pipeline"), ttlMs: longTtlMs });
+
+      expect(await client.send("work", { ...job, waitMs: 0 }).reply).toHaveProperty("error");
+      const spare = client.send("work", job);
+      await scene.untilQueued(guard);
+      const { queue } = await scene.operator.lock(guard);
+      await first.client.call("resume", { hold: first.call.id });
+      await Promise.all([succeeded(first.call), succeeded(spare)]);
+
+      expect(await jobsOf(scene)).toMatchObject([{ state: "ok", runs: [{ outcome: "succeeded" }] }]);
+      expect(queue).toMatchObject([{ standby: true }]);
+    },
+  },
+  {
     title: "rejects a schedule with overdueAfter before it waits for the lock",
     needs: ["outcomes"],
     async run(scene) {

@@ -453,9 +453,9 @@ class Holdfast:
         """Excludes the named holder's other processes, which share the hold on the job's lock."""
         total = seconds("wait", wait)
         left = math.inf if total is None else max(0, total - (time.monotonic() - started))
-        guard = Lock(
-            self._guard_runtime, None, Hooks(), lock_target(f"{trim(hold.name)}#once", False, {}), left
-        )
+        target = lock_target(f"{trim(hold.name)}#once", False, {})
+        target = target._replace(is_standby=hold._state.target.is_standby)
+        guard = Lock(self._guard_runtime, None, Hooks(), target, left)
         guard._state.is_guard = True
         return guard
 

@@ -59,7 +59,7 @@ async def _lead_until_lost(term: Hold, lead: Callable[[Hold], Awaitable[T]]) -> 
         await asyncio.wait([leading, lost], return_when=asyncio.FIRST_COMPLETED)
     finally:
         lost.cancel()
-        term._is_cancelled = term.lost.is_set()
+        term._cancelled_leader = leading if term.lost.is_set() else None
         await _cancel_and_wait(leading)
     if leading.cancelled():
         term.check()

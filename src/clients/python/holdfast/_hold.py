@@ -91,7 +91,7 @@ class Hold:
         self._enclosing: list[Hold] = []  # The blocks around the acquire, until that is over.
         self._is_asked_to_stop = False  # Whether a shutdown has set `lost`.
         self._jobs: set[object] = set()  # The jobs that delay the stop of this term.
-        self._is_cancelled = False  # Whether a loss or a shutdown has cancelled the leader of this term.
+        self._cancelled_leader: object = None  # This term's task, once a loss or a shutdown has cancelled it.
         self._interruption: Loss | None = None  # Set if this job was cancelled together with its term.
         self._call_started: float | None = None  # None unless the call has yet to report its outcome.
         self._is_closing = False  # Whether its holder has called `shutdown`, which must not wait for it.
@@ -359,6 +359,8 @@ class Hold:
             self._is_left, loss, self._why = True, self._why, self._why or RELEASED
         self._state.last = self
         runtime, claim, outcome = self._state.runtime.get(), self._grant.claim, self._outcome
+        if self._state.target.is_job and self._session.name is not None and self._guard is None:
+            outcome = None  # Without its guard lock, the job has made no attempt.
         runtime.releasing[self] = current_caller()
         is_monitored = self._state.target.overdue_after_ms is not None
         # No release is sent for a named holder's lock, or after the client has been closed.

@@ -14,12 +14,15 @@ from ._hold import Hold, registry
 from ._runtime import Lifecycle
 
 _POLL_SECONDS = 0.01
+_DEFAULT_GRACE_SECONDS = 15.0
 
 
 def deadlines_after(seconds: float | None) -> tuple[float, float]:
     """Returns the times at which half of a shutdown's timeout, and all of it, will have passed."""
     start = time.monotonic()
-    return (math.inf, math.inf) if seconds is None else (start + seconds / 2, start + seconds)
+    if seconds is None or seconds == math.inf:  # Terms must still stop: a job may be waiting for that.
+        return start + _DEFAULT_GRACE_SECONDS, math.inf
+    return start + seconds / 2, start + seconds
 
 
 def holds_in_use(lifecycle: Lifecycle) -> list[Hold]:

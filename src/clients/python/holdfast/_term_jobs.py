@@ -33,7 +33,7 @@ class TermJob:
                 stop_term(term)
 
     async def run(self, hold: Hold, work: Callable[[Hold], Awaitable[T]]) -> T:
-        terms = [term for term in self._terms if not term._is_cancelled]
+        terms = [term for term in self._terms if term._cancelled_leader is None]
         for term in terms:
             if not _is_draining(term):
                 term._jobs.add(self)
@@ -41,12 +41,18 @@ class TermJob:
             result = await work(hold)
         finally:
             for term in terms:
-                # Before Python 3.11, a task does not show whether the cancellation has reached it.
-                if term._is_cancelled and getattr(asyncio.current_task(), "cancelling", lambda: 1)():
+                if term._cancelled_leader is not None and _is_cancelled_with(term):
                     hold._interruption = term._loss() or CLOSED
         if hold._interruption is not None:  # The work has swallowed the cancellation.
             raise asyncio.CancelledError
         return result
+
+
+def _is_cancelled_with(term: Hold) -> bool:
+    """Before Python 3.11, a task does not show its cancellation, so only the leader's own is known."""
+    task = asyncio.current_task()
+    cancelling = getattr(task, "cancelling", None)
+    return task is term._cancelled_leader if cancelling is None else bool(cancelling())
 
 
 def _is_draining(term: Hold) -> bool:

@@ -22,7 +22,7 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 from datetime import timedelta
 
-from holdfast import Holdfast, HoldfastError, Leader, LockLost, NotAcquired, _clock, _http, testing
+from holdfast import Holdfast, HoldfastError, Leader, LockLost, NotAcquired, _clock, _http, _shutdown, testing
 from holdfast.fencing import FenceError, FenceGuard
 
 PREFIX = f"scenario-{os.getpid()}/"
@@ -842,6 +842,40 @@ def test_begin_shutdown_returns_to_the_code_that_a_signal_has_interrupted():
     assert job.result().ran
     h._lifecycle.closed.wait()
     assert h.shutdown()
+
+
+async def test_unlimited_shutdown_interrupts_only_the_leaders_own_job_before_python_3_11():
+    class OldTask(asyncio.Task):
+        @property
+        def cancelling(self):
+            raise AttributeError
+
+    asyncio.get_running_loop().set_task_factory(lambda loop, work, **_: OldTask(work, loop=loop))
+    _shutdown._DEFAULT_GRACE_SECONDS = 0
+    started, cancelled = asyncio.Event(), asyncio.Event()
+
+    async def separate(_):
+        started.set()
+        await cancelled.wait()
+
+    async def own(_):
+        h.begin_shutdown(None)
+        with contextlib.suppress(asyncio.CancelledError):
+            await asyncio.Event().wait()
+        cancelled.set()
+
+    async def lead(_):
+        task = asyncio.create_task(h.once_async(A, "k", separate))
+        await started.wait()
+        try:
+            await h.once_async(B, "k", own)
+        finally:
+            await task
+
+    with contextlib.suppress(HoldfastError):
+        await h.elect_async(PREFIX + "leader", lead)
+    assert await h.shutdown_async(None)
+    assert [view(name).get("note", "") for name in (A, B)] == ["k", ""]
 
 
 if __name__ == "__main__":

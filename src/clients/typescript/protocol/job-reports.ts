@@ -26,7 +26,7 @@ export interface RequestLimits {
   readonly signal?: AbortSignal;
 }
 
-/** RequestLimits how long monitoring can delay a job. */
+/** Limits how long monitoring can delay a job. */
 export function startJobTimeoutMs(clientTimeoutMs = defaultTimeoutMs): number {
   return Math.max(clientTimeoutMs, 3_000);
 }

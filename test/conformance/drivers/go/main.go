@@ -308,6 +308,9 @@ func work(r request, c *call) error {
 	if r.MaxHoldMs != nil {
 		options = append(options, holdfast.MaxHold(duration(r.MaxHoldMs)))
 	}
+	if r.WaitMs != nil {
+		options = append(options, holdfast.MaxWait(duration(r.WaitMs)))
+	}
 	if r.OverdueAfterMs != nil {
 		options = append(options, holdfast.OverdueAfter(duration(r.OverdueAfterMs)))
 	}

@@ -13,6 +13,7 @@ import java.util.function.Function;
  */
 final class Closer {
   private static final long WORK_MS = 5_000;
+  private static final long DEFAULT_GRACE_MS = 15_000;
 
   private final Cluster cluster;
   private final Activity activity;
@@ -71,7 +72,7 @@ final class Closer {
   private boolean drain(long timeoutMs) {
     long startNanos = System.nanoTime();
     long timeoutNanos = TimeUnit.MILLISECONDS.toNanos(timeoutMs);
-    activity.awaitDrained(startNanos + timeoutNanos / 2);
+    activity.awaitDrained(startNanos + TimeUnit.MILLISECONDS.toNanos(graceMs(timeoutMs)));
     activity.terms().forEach(Term::stop);
     activity.awaitDrained(startNanos + timeoutNanos);
     end.compareAndSet(null, activity.isIdle() ? End.DRAINED : End.TIMED_OUT);
@@ -82,6 +83,11 @@ final class Closer {
       finish(Sessions::withdrawals);
     }
     return end.get() == End.DRAINED;
+  }
+
+  /** How long jobs can delay the stop of their term. A timeout of more than a day stands for no deadline. */
+  static long graceMs(long timeoutMs) {
+    return timeoutMs > TimeUnit.DAYS.toMillis(1) ? DEFAULT_GRACE_MS : timeoutMs / 2;
   }
 
   private void stop() {

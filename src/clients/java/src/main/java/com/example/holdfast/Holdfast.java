@@ -332,7 +332,7 @@ public final class Holdfast implements AutoCloseable {
    * the session has expired and the lock-delay has passed.
    *
    * <p>Stop your server or queue consumer first. A run-once job that is running on a leader's thread delays that
-   * leader's interrupt, for at most half the timeout.
+   * leader's interrupt, for at most half the timeout. If the timeout is more than a day, the limit is 15 seconds.
    *
    * <p>It is idempotent, ignores interrupts, and may be called from a shutdown hook. Inside a function of this client,
    * or under one of its {@link HoldfastLock}s, it returns false immediately and continues in the background.

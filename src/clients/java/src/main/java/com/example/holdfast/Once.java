@@ -69,7 +69,10 @@ final class Once {
       throws E, InterruptedException {
     LockRequest request = LockRequest.of(hold.request.firstLock() + "#once");
     Duration wait = Duration.ofMillis(hold.request.waitMs);
-    try (Hold guard = unnamed.acquire(request.waitAtMost(wait), Ownership.HOLD_AND_WAIT)) {
+    run.lacksGuard = true;
+    try (Hold guard = unnamed.acquire(
+        request.waitAtMost(wait), Ownership.HOLD_AND_WAIT, Activity.Kind.LOCK, isMonitored(hold.request))) {
+      run.lacksGuard = false;
       hold.guardWith(guard);
       return run(hold, run, job);
     } finally {

@@ -7,6 +7,8 @@ final class WorkRun {
   Phase phase = Phase.WORKING;
   /** Set if the client has interrupted the job together with its {@link Term}. */
   LockLostException interruption;
+  /** The job has not been granted its guard lock, so there is no attempt to report. */
+  boolean lacksGuard;
 
   final Attempt attempt;
 
@@ -44,6 +46,9 @@ final class WorkRun {
 
   void end(Throwable error) {
     hold.callOutcome = outcomeOf(phase, null, error).get("outcome");
+    if (lacksGuard) {
+      return;
+    }
     LockLostException loss = hold.loss();
     attempt.end(outcomeOf(phase, loss != null ? loss : interruption, error), error);
   }
