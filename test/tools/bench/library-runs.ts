@@ -12,7 +12,7 @@ import { figure, markdownTable } from "./tables.ts";
 
 /** Only the first load writes enough for snapshots to matter, so its windows are longer. */
 const loads = [
-  { title: "Cycles, 64 clients", workload: "W1a", clients: 64, windows: 3 },
+  { title: "Cycles, 64 clients", workload: "W1a", clients: 64, windows: 8 },
   { title: "Cycles, 1 client", workload: "W1a", clients: 1, windows: 1 },
   { title: "Hand-offs, 16 clients", workload: "W2", clients: 16, windows: 1 },
 ] as const;
