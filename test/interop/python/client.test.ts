@@ -702,7 +702,7 @@ except HoldfastError as error: print(error.code, error)`,
 
     expect(await program.ended).toBe(0);
     expect(program.output).toMatch(
-      /^unavailable no node is responding \(connection refused\); tried: http:.*ENDPOINTS/,
+      /^unavailable no node is responding \(connection refused\); tried: http:\S+\n$/,
     );
   });
 });
