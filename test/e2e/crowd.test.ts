@@ -8,6 +8,8 @@ let cluster: Cluster;
 beforeAll(async () => {
   const edit = (yaml: string): string => yaml.replace("redirectedClients: 250", "redirectedClients: 0");
   cluster = await Cluster.start({ edit });
+  // A follower disconnects its clients if its link to the leader changes, as it can during startup.
+  for (const node of cluster.nodes) await cluster.ready(node);
 });
 
 afterAll(() => cluster.destroy());
