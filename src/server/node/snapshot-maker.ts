@@ -63,9 +63,15 @@ export function createInlineMaker(files: SnapshotFiles): SnapshotMaker {
   let isClosed = false;
   return {
     make: (job, entries, done) =>
-      makeSnapshot(files, job, entries, (result) => {
-        if (!isClosed) done(result);
-      }),
+      makeSnapshot(
+        files,
+        job,
+        entries,
+        (result) => {
+          if (!isClosed) done(result);
+        },
+        () => isClosed,
+      ),
     close: async () => {
       isClosed = true;
     },
@@ -93,6 +99,7 @@ export function makeSnapshot(
   { base, header, encoded, isInterim }: SnapshotJob,
   entries: EntrySource,
   done: (result: SnapshotJobResult) => void,
+  isClosed = (): boolean => false,
 ): void {
   const catchUp = (state: LockState): void => {
     if (state.revision === header.last.index) return write(state);
@@ -122,7 +129,7 @@ export function makeSnapshot(
   };
 
   if (encoded === undefined) return base === 0 ? catchUp(createLockState()) : load(base, catchUp);
-  writeEncoded(files, header.last.index, encoded, (result) => {
+  writeEncoded(files, header.last.index, encoded, isClosed, (result) => {
     if (result.kind === "failed" || isInterim === true) return done(result);
     // The next job does not load this snapshot, so verify it before the log is compacted up to it.
     load(header.last.index, () => done(result));
@@ -137,19 +144,20 @@ export function writeSnapshot(
   done: (result: Extract<SnapshotJobResult, { readonly kind: "made" | "failed" }>) => void,
 ): void {
   const hash = stateHash(state);
-  writeEncoded(files, header.last.index, { chunks: chunksOf(header, state, hash), hash }, done);
+  writeEncoded(files, header.last.index, { chunks: chunksOf(header, state, hash), hash }, () => false, done);
 }
 
 function writeEncoded(
   files: SnapshotFiles,
   index: LogIndex,
   { chunks, hash }: EncodedState,
+  isClosed: () => boolean,
   done: Parameters<typeof writeSnapshot>[3],
 ): void {
   files.create(index, "own", (error, file) => {
     if (error !== undefined || file === undefined)
       return done({ kind: "failed", error: error ?? new Error("no file") });
-    writeChunks(file, chunks[Symbol.iterator](), (failure) => {
+    writeChunks(file, chunks[Symbol.iterator](), isClosed, (failure) => {
       if (failure !== undefined) return done({ kind: "failed", error: failure });
       const { bytes } = file;
       file.finish((finishError) => {
@@ -183,10 +191,12 @@ export function* chunksOf(
 function writeChunks(
   file: UnfinishedFile,
   chunks: Iterator<Uint8Array>,
+  isClosed: () => boolean,
   done: (error: Error | undefined) => void,
 ): void {
   const next = (error: Error | undefined): void => {
     if (error !== undefined) return done(error);
+    if (isClosed()) return done(new Error("the node is shutting down"));
     const chunk = chunks.next();
     if (chunk.done === true) return done(undefined);
     file.append(chunk.value, next);
