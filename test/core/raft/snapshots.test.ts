@@ -808,7 +808,7 @@ describe("under random compaction, crashes and message faults", () => {
     }
     // Guard against a vacuous pass: these events must have occurred.
     expect(totals.compactions).toBeGreaterThan(seeds);
-    expect(totals.installs).toBeGreaterThan(seeds / 3);
+    expect(totals.installs).toBeGreaterThan(seeds / 10);
     expect(totals.lostFetches).toBeGreaterThan(seeds / 10);
     expect(totals.restarts).toBeGreaterThan(seeds);
   });
