@@ -417,7 +417,7 @@ const alone: readonly Mistake[] = [
     code: 69,
     wrong: "cannot resolve nowhere.invalid",
     where: "tried: http://nowhere.invalid:7400",
-    remedy: "pass the node addresses with --endpoint or HOLDFAST_ENDPOINTS",
+    remedy: "their addresses in --endpoint or HOLDFAST_ENDPOINTS",
   },
   {
     mistake: "an endpoint that is a website",
