@@ -1,12 +1,13 @@
 /**
  * Fills in the measurements of the manual from the result files in test/tools/bench/results: the chart, and
- * the text between `<!-- NAME -->` and `<!-- /NAME -->` in two pages. The rest of those pages is handwritten.
+ * the text between `<!-- NAME -->` and `<!-- /NAME -->` in three pages. The rest of those pages is handwritten.
  */
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { present } from "../../../src/base/assert.ts";
 import { chartOf } from "./chart.ts";
 import { failoverTable, latencyTable, resourceTable, sustainedTable } from "./comparison.ts";
+import { libraryTable } from "./library-runs.ts";
 import { type BenchResult, type NodeLoad, resultFormat } from "./result.ts";
 import { median } from "./stats.ts";
 import { summaryOf } from "./summary.ts";
@@ -21,7 +22,14 @@ export function benchmarkFiles(root: string): ReadonlyMap<string, string> {
   const crowd = present(results.get("crowd.json"), `${resultsFolder}/crowd.json`);
   const crowds = present(crowd.crowds, "the results of W8");
   const sustained = present(results.get("sustained.json"), `${resultsFolder}/sustained.json`);
+  const fast = present(results.get("libraries.json"), `${resultsFolder}/libraries.json`);
+  const slow = present(results.get("libraries-2ms.json"), `${resultsFolder}/libraries-2ms.json`);
   const parts: Readonly<Record<string, string | undefined>> = {
+    libraries: libraryTable({
+      "": present(fast.libraries, "the results of W11"),
+      ", 2 ms syncs": present(slow.libraries, "the results of W11 with slow syncs"),
+    }),
+    "libraries-run": formatRun(fast),
     throughput: summaryOf(latest),
     "latest-run": formatRun(latest),
     latency: latencyTable(latest),
@@ -41,7 +49,7 @@ export function benchmarkFiles(root: string): ReadonlyMap<string, string> {
       },
     );
   return new Map([
-    ...["docs/reference/benchmarks.md", "docs/operations/sizing.md"].map(
+    ...["README.md", "docs/reference/benchmarks.md", "docs/operations/sizing.md"].map(
       (page) => [page, fill(page)] as const,
     ),
     ["docs/pictures/latest.svg", present(chartOf(latest), "the results for the chart")],

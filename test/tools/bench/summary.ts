@@ -1,8 +1,4 @@
-/**
- * Pure functions that summarize a result for the docs. They produce the README's headline figures and the
- * first table in docs/reference/benchmarks.md. That table has one row per usage pattern and one column per
- * system.
- */
+/** Summarizes a result for docs/reference/benchmarks.md: one row per usage pattern and one column per system. Pure. */
 import type { BenchResult, BesideResult, BesideRow } from "./result.ts";
 import { median, pairRows, ratios } from "./stats.ts";
 import { figure, markdownTable } from "./tables.ts";
@@ -93,49 +89,6 @@ function contendedLines({ contended = [] }: BenchResult): readonly Line[] {
       ];
     }),
   );
-}
-
-/**
- * Returns the README's headline figures and the measured version. Returns undefined if the run lacks any of
- * the figures.
- */
-export function headlinesOf(result: BenchResult): string | undefined {
-  const many = pairLines(result).find(({ ours }) => ours[0]?.clients === 64);
-  const [killedMs, stoppedMs] = ["kill", "stop"].map((kind) => {
-    const failover = result.failovers.find(({ fault }) => fault === kind);
-    return failover && median(failover.repetitions.map(({ nobodyMs: outageMs }) => outageMs));
-  });
-  const replicated = result.beside.filter(({ name }) => !isUnreplicated(name));
-  if (many === undefined || killedMs === undefined || stoppedMs === undefined || replicated.length === 0)
-    return undefined;
-  const rate = median(many.ours.map(({ pairsPerSecond }) => pairsPerSecond));
-  const rounded = rate.toLocaleString("en-US", { maximumSignificantDigits: 2 });
-  const others = replicated.map(
-    (other) =>
-      `${figure(compare(many, other)?.times, 1)}× ${other.name} ${/\d+\.\d+/.exec(other.version)?.[0]}`,
-  );
-  const etcd = result.beside
-    .find(({ name }) => name === "etcd")
-    ?.failovers?.find(({ fault }) => fault === "stop");
-  const etcdMs = etcd && median(etcd.repetitions.map(({ nobodyMs: outageMs }) => outageMs));
-  return [
-    `Version ${result.version}:`,
-    "",
-    `- **Throughput:** about ${rounded} acquire-release cycles per second with 64 clients: ${others.join(" and ")}.`,
-    `- **Failover:** a median of ${figure(killedMs)} ms if the leader's process is killed, and ${figure(stoppedMs)} ms if it stops responding${etcdMs === undefined ? "" : ` (etcd: ${figure(etcdMs)} ms)`}.`,
-  ].join("\n");
-}
-
-/** Returns the README's line on memory, from W10. */
-export function memoryHeadlineOf({ sustained = [] }: BenchResult): string {
-  const [ours, ...others] = sustained
-    .filter(({ system }) => !isUnreplicated(system))
-    .map(({ system, memory }) => ({
-      system,
-      mib: figure(Math.max(...memory.map(({ peakBytes }) => peakBytes)) / 2 ** 20),
-    }));
-  const theirs = others.map(({ system, mib }) => `${system}: ${mib}`).join(", ");
-  return `- **Memory:** a peak of ${ours?.mib} MiB for all three nodes in ${sustained[0]?.memory.length} minutes with 64 clients (${theirs}).`;
 }
 
 /**
