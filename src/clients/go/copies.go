@@ -11,10 +11,14 @@ const (
 	copiesMax = 3
 	// copyStalledAfter is longer than a node holds a keepalive during an election.
 	copyStalledAfter = 2 * time.Second
+	// hedgePauseMax applies to a long lease, because a caller may be waiting for the response.
+	hedgePauseMax = 4 * time.Second
 )
 
 // hedgePause returns the time until nextCopy applies.
-func hedgePause(left time.Duration) time.Duration { return max(left/3, 250*time.Millisecond) }
+func hedgePause(left time.Duration) time.Duration {
+	return min(max(left/3, 250*time.Millisecond), hedgePauseMax)
+}
 
 // nextCopy returns the index for a new copy, which replaces the one that is there, or false to wait. ages has the age of each copy's try,
 // or 0 between tries. silence is the time since any of them got a response.

@@ -6,11 +6,12 @@ from ._backoff import backoff_seconds
 
 _COPIES_MAX = 3
 _STALLED_SECONDS = 2.0  # Longer than a node holds a keepalive during an election.
+_HEDGE_SECONDS_MAX = 4.0  # Even with a long lease, a caller may be waiting for the response.
 
 
 def hedge_seconds(left: float) -> float:
     """Returns the time until `next_copy` applies."""
-    return max(0.25, left / 3)
+    return min(max(0.25, left / 3), _HEDGE_SECONDS_MAX)
 
 
 def next_copy(ages: list[float], silence: float) -> int | None:

@@ -4,10 +4,12 @@ import { backoffMs } from "./backoff.ts";
 const copiesMax = 3;
 /** Longer than a node holds a keepalive during an election. */
 const stalledMs = 2_000;
+/** Even with a long lease, a caller may be waiting for the response. */
+const hedgeMsMax = 4_000;
 
 /** Returns the time until `nextCopy` applies. */
 export function hedgeMs(leftMs: number): number {
-  return Math.max(250, leftMs / 3);
+  return Math.min(Math.max(250, leftMs / 3), hedgeMsMax);
 }
 
 export type CopyAction =

@@ -58,7 +58,7 @@ export class KeepAliveCall {
       routes.recordOverdue(pending.origin, 0.9 * pauseMs);
       this.#request.onFailure(pending.origin, "no response");
     }
-    if (copies.length > 0 && !Number.isFinite(this.#respondedMs)) routes.recheckOthers();
+    if (copies.length > 0) routes.recheckOthers();
     const next = nextCopy(pendingMs, nowMs - this.#respondedMs);
     if (next.action === "replace") this.#abort(copies[next.copy]);
     if (next.action !== "wait") void this.#startCopy();

@@ -73,7 +73,7 @@ export class KeepAliveRoutes {
     this.host.discardSilent?.(this.#addresses.baseOf(origin), pendingMs);
   }
 
-  /** Probes the addresses that are not candidates, for when no candidate responds. */
+  /** Probes the addresses that are not candidates, for when no candidate renews the lease. */
   recheckOthers(): void {
     this.#addresses.recheck();
   }

@@ -11,12 +11,14 @@ final class Copies {
   private static final int COPIES_MAX = 3;
   /** Longer than a node holds a keepalive during an election. */
   private static final long STALLED_MS = 2_000;
+  /** Even with a long lease, a caller may be waiting for the response. */
+  private static final long HEDGE_MS_MAX = 4_000;
 
   private Copies() {}
 
   /** Returns the time until {@link #next} applies. */
   static long hedgeMs(long leftMs) {
-    return Math.max(leftMs / 3, 250);
+    return Math.min(Math.max(leftMs / 3, 250), HEDGE_MS_MAX);
   }
 
   /**
