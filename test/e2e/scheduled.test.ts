@@ -138,13 +138,13 @@ describe("--schedule", () => {
   it("gives up on an unreachable cluster when the job is due, and not before", async () => {
     const [node] = cluster.nodes;
     await node?.stop();
-    const patient = holdfast(["run", name(), ...daily, "--", "echo", "ran"], cluster.urls);
+    const dueInAnHour = holdfast(["run", name(), ...daily, "--", "echo", "ran"], cluster.urls);
 
-    const hurried = await run([name(), ...daily, "--due-within", "1s", "--", "true"]).ended;
+    const dueInASecond = await run([name(), ...daily, "--due-within", "1s", "--", "true"]).ended;
     node?.start();
 
-    expect(hurried.code).toBe(69);
-    expect(await patient).toMatchObject({ code: 0, stdout: "ran\n", stderr: "" });
+    expect(dueInASecond.code).toBe(69);
+    expect(await dueInAnHour).toMatchObject({ code: 0, stdout: "ran\n", stderr: "" });
   });
 });
 

@@ -107,7 +107,7 @@ export function endAttemptsOf(
   if (hold === undefined || hold.isReleased) return given;
   const open = hold.attempts.filter(isOpen);
   const own = open.findLast(({ isStep }) => !isStep);
-  // Whoever releases a shared hold knows nothing about its steps.
+  // The client that releases a shared hold knows nothing about its steps.
   const stepReport = (reason === "session-closed" ? undefined : reportAfter[reason]) ?? lost;
   for (const step of open) if (step !== own) endUnreported(state, claim.id, step, stepReport);
   const report = given ?? reportAfter[reason];
