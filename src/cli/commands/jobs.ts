@@ -17,7 +17,7 @@ export async function list({
   output,
 }: Online<{ readonly check?: boolean }>): Promise<number> {
   const { check = false } = options;
-  const { items: all } = await fetchJobs(connect(options), toNfc(prefix));
+  const { items: all } = await fetchJobs(connect(options), { prefix: toNfc(prefix) });
   const items = check ? all.filter(({ state }) => state === "overdue" || state === "failing") : all;
   if (output.format === "json") output.line({ items }, "");
   else if (output.format === "ndjson") for (const item of items) output.line(item, "");
@@ -31,12 +31,15 @@ export async function list({
   return check && (items.length > 0 || all.length === 0) ? exitCodes.failed : exitCodes.ok;
 }
 
-async function fetchJobs(client: HttpClient, prefix: string): Promise<Pick<JobsView, "items" | "at">> {
+async function fetchJobs(
+  client: HttpClient,
+  filter: { readonly prefix: string } | { readonly name: string },
+): Promise<Pick<JobsView, "items" | "at">> {
   // A job that changes its state between two pages can be listed twice.
   const jobs = new Map<string, JobView>();
   let cursor: string | undefined;
   for (;;) {
-    const query = new URLSearchParams({ prefix, limit: "1000", ...(cursor !== undefined && { cursor }) });
+    const query = new URLSearchParams({ ...filter, limit: "1000", ...(cursor !== undefined && { cursor }) });
     const page = bodyOf<JobsView>(
       await client.request({ method: "GET", path: `/v1/jobs?${query.toString()}` }),
     );
@@ -52,7 +55,12 @@ export async function fetchJob(
   name: string,
 ): Promise<{ readonly job?: JobView | undefined; readonly at?: string }> {
   try {
-    const { items, at } = await fetchJobs(client, name);
+    const { items, at } = await fetchJobs(client, { name }).catch((error: unknown) => {
+      // A node of 0.5.0 filters only by prefix.
+      if (error instanceof CliError && error.failure.code === "config-conflict")
+        return fetchJobs(client, { prefix: name });
+      throw error;
+    });
     return { job: items.find((job) => job.name === name), at };
   } catch (error) {
     if (error instanceof CliError && error.failure.code === "not-found") return {};
