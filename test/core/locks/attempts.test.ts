@@ -95,6 +95,16 @@ describe("a killed step", () => {
 });
 
 describe("an attempt", () => {
+  it("stays lost if it reports a success after its lease has ended", () => {
+    const steps = new Steps();
+    steps.startLeased("x");
+    steps.close("x");
+
+    steps.report("x", "succeeded");
+
+    expect(steps.summary).toEqual([1, "lost"]);
+  });
+
   it("is not reopened by a start that its report has overtaken", () => {
     const steps = new Steps();
     steps.report("x", "succeeded");
