@@ -97,12 +97,16 @@ describe("--schedule", () => {
       stderr: expect.stringMatching(pattern),
     });
 
-    expect(await host(["--schedule", expression], { TZ: "Asia/Tokyo" })).toMatchObject(
-      ends(64, /--time-zone .*UTC.*Tokyo/),
-    );
-    expect(await host(daily, { NODE_OPTIONS: `--require ${ahead}` })).toMatchObject(
-      ends(64, /minutes ahead/),
-    );
+    for (const more of [[], ["--if-held", "skip", "--at-least", "1h"]]) {
+      expect(await host(["--schedule", expression, ...more], { TZ: "Asia/Tokyo" })).toMatchObject(
+        ends(64, /--time-zone .*UTC.*Tokyo/),
+      );
+      expect(await host([...daily, ...more], { NODE_OPTIONS: `--require ${ahead}` })).toMatchObject(
+        ends(64, /minutes ahead/),
+      );
+    }
+    // The rejected hosts have not blocked the lock.
+    expect((await host([...daily, "--rerun", "--if-held", "skip"])).stdout).toBe("ran\n");
     expect(await host(["--schedule", "0 0 31 2 *"])).toMatchObject(ends(64, /--schedule never fires/));
     const yearly = `0 0 1 ${((now.getUTCMonth() + 6) % 12) + 1} *`;
     expect(await host(["--schedule", yearly, "--time-zone", "UTC"])).toMatchObject(

@@ -14,6 +14,7 @@ import { isDue, noteHoldOf } from "./once.ts";
 import { checkCommand, isOnTerminal, startChild } from "./process/child.ts";
 import { captureStderr, type StderrTail } from "./process/stderr-tail.ts";
 import { ReleaseWatch } from "./release-watch.ts";
+import { checkHost } from "./schedule.ts";
 import type { Acquired } from "./session.ts";
 import { supervise } from "./supervise.ts";
 
@@ -74,13 +75,14 @@ export class Run {
   }
 
   async execute(): Promise<number> {
-    const { plan, signals, report } = this.#parts;
+    const { plan, client, signals, report } = this.#parts;
     // A monitored job acquires its lock anyway, to report the failure.
     if (this.#commandError !== undefined && (plan.overdueAfterMs ?? plan.schedule) === undefined)
       throw this.#commandError;
     const stopped = signals.untilStopped();
     let monitoring: Monitoring | undefined;
     try {
+      await checkHost(client, plan, stopped);
       const acquired = await this.#acquisition.acquire(stopped);
       monitoring = new Monitoring(this.#parts, acquired.session, acquired.held.hold);
       if ((await monitoring.start(stopped)) && (await this.#isDue(acquired, stopped)))

@@ -1,11 +1,16 @@
-/** `--schedule`: validates it without the cluster, and derives the defaults that it implies. */
+/** `--schedule`: validates it before the run acquires its lock, and derives the defaults that it implies. */
 import { overdueAfterMsMax, overdueAfterMsMin } from "../../api/names.ts";
-import { usageError } from "../exit-codes.ts";
+import type { JobsView } from "../../api/types.ts";
+import { namesIn, viewOf } from "../../clients/typescript/values/index.ts";
+import { clockErrorOf, formatZoneConflict } from "../../server/schedules/host-errors.ts";
+import { CliError, exitCodes, usageError } from "../exit-codes.ts";
+import type { HttpClient } from "../http-client.ts";
 import type { RunOptions, RunPlan } from "./plan.ts";
 
 /** Long enough to outlast a restart of the whole cluster. */
 export const scheduledTtlMs = 120_000;
 const dueWithinMsDefault = 3_600_000;
+const checkHostMsMax = 5_000;
 
 export interface ScheduledRun {
   readonly schedule: NonNullable<RunPlan["schedule"]>;
@@ -58,4 +63,38 @@ export async function scheduledRunOf(options: RunOptions): Promise<ScheduledRun 
     },
     retryUntilMs: Math.min(startedAtMs + dueWithinMs, parsed.occurrenceAt(startedAtMs).nextWallMs),
   };
+}
+
+/**
+ * Throws if the leader would reject this host's clock or default time zone. The leader checks them only after the
+ * grant, when hosts that do not wait may already have skipped the job. If the job cannot be read, the run continues.
+ */
+export async function checkHost(
+  client: HttpClient,
+  { schedule, wanted, waitMs, minHoldMs }: RunPlan,
+  signal: AbortSignal,
+): Promise<void> {
+  if (schedule === undefined || (waitMs ?? minHoldMs) === undefined) return;
+  const [name = ""] = namesIn(wanted);
+  const path = `/v1/jobs?${new URLSearchParams({ name }).toString()}`;
+  const timeoutMs = Math.min(client.timeoutMs, checkHostMsMax);
+  const jobs = await client
+    .request({ method: "GET", path, timeoutMs, signal })
+    .then(viewOf<JobsView>, () => undefined);
+  signal.throwIfAborted();
+  if (jobs === undefined) return;
+  const { startedAtMs, timeZone, timeZoneDefaulted } = schedule;
+  const clockError = clockErrorOf(startedAtMs, Date.parse(jobs.at));
+  if (clockError !== undefined) throw invalid("/schedule/startedAtMs", clockError);
+  const stored = jobs.items[0]?.schedule?.timeZone ?? timeZone;
+  if (timeZoneDefaulted === true && stored !== timeZone)
+    throw invalid("/schedule/timeZone", formatZoneConflict(stored, timeZone));
+}
+
+function invalid(path: string, message: string): CliError {
+  return new CliError({
+    exitCode: exitCodes.usage,
+    code: "invalid",
+    detail: `${scheduleFlagOf(path)} ${message}`,
+  });
 }

@@ -7,6 +7,7 @@ import { unreachable } from "../../../../base/assert.ts";
 import type { Outcome } from "../../../../core/locks/outcomes.ts";
 import type { Claim, ClaimRejection, Session } from "../../../../core/locks/records.ts";
 import type { NotLeading, Reply, View } from "../../../node/contract.ts";
+import { formatZoneConflict } from "../../../schedules/host-errors.ts";
 import type { HttpServerOptions } from "../contract.ts";
 import type { ResponseBudget } from "../load-shedding/response-budget.ts";
 import { chosenClaimId } from "../request/session-ref.ts";
@@ -164,10 +165,8 @@ export function problemForOutcome(outcome: Outcome, view: View, budget?: Respons
         detail:
           "The job has a schedule, and counts only runs that pass one. To drop it, run `holdfast jobs rm NAME`.",
       };
-    case "time-zone-conflict": {
-      const message = `must be given, because the job's is ${outcome.stored}, but this host's is ${outcome.given}`;
-      return invalid("/schedule/timeZone", message).problem;
-    }
+    case "time-zone-conflict":
+      return invalid("/schedule/timeZone", formatZoneConflict(outcome.stored, outcome.given)).problem;
     case "attempts-full":
       return {
         code: "quota",

@@ -7,6 +7,7 @@ import { visibleNote } from "../../../../core/locks/note-store.ts";
 import type { Outcome } from "../../../../core/locks/outcomes.ts";
 import { attemptsVersion, jobsVersion } from "../../../../core/locks/versions.ts";
 import type { View } from "../../../node/contract.ts";
+import { clockErrorOf } from "../../../schedules/host-errors.ts";
 import { parseSchedule, scheduleKeyOf } from "../../../schedules/schedule.ts";
 import type { Exchange } from "../exchange.ts";
 import { jobView } from "../render/jobs.ts";
@@ -20,7 +21,6 @@ import { respondWithClaim } from "./claims.ts";
 
 const jobsMaxDefault = 1_000;
 const dueWithinMsDefault = 3_600_000;
-const aheadMsMax = 300_000;
 
 export function startAttempt(exchange: Exchange<"start-attempt">): void {
   const ids = checkedIds(exchange, attemptsVersion);
@@ -73,14 +73,8 @@ function scheduledStartOf(
   const { startedAtMs, timeZoneDefaulted: isZoneDefaulted = false, rerun: isRerun = false } = given;
   const schedule = parseSchedule(given.expression, given.timeZone);
   if ("message" in schedule) throw invalid(`/schedule/${schedule.field}`, schedule.message);
-  // A success for a future time would suppress the runs before it.
-  const aheadMs = startedAtMs - Date.now();
-  if (aheadMs > aheadMsMax) {
-    const message = `is ${Math.round(aheadMs / 60_000)} minutes ahead of the leader's clock: check the time synchronization of both hosts`;
-    throw invalid("/schedule/startedAtMs", message);
-  }
-  if (startedAtMs < Date.UTC(2020))
-    throw invalid("/schedule/startedAtMs", "is before 2020: set the host's clock");
+  const clockError = clockErrorOf(startedAtMs, Date.now());
+  if (clockError !== undefined) throw invalid("/schedule/startedAtMs", clockError);
   const { expression, timeZone } = schedule;
   return {
     expression,
