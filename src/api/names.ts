@@ -135,6 +135,9 @@ export function splitVerb(rawPath: string): { readonly path: string; readonly ve
 export const overdueAfterMsMin = 1_000;
 export const overdueAfterMsMax = 400 * 86_400_000;
 
+/** How long a scheduled job without a maximum hold time has to succeed. */
+export const dueWithinMsDefault = 3_600_000;
+
 /** The maximum number of claims that one request can acknowledge. */
 export const acksMax = 64;
 

@@ -1,5 +1,5 @@
 /** `--schedule`: validates it before the run acquires its lock, and derives the defaults that it implies. */
-import { overdueAfterMsMax, overdueAfterMsMin } from "../../api/names.ts";
+import { dueWithinMsDefault, overdueAfterMsMax, overdueAfterMsMin } from "../../api/names.ts";
 import type { JobsView } from "../../api/types.ts";
 import { namesIn, viewOf } from "../../clients/typescript/values/index.ts";
 import { clockErrorOf, formatZoneConflict } from "../../server/schedules/host-errors.ts";
@@ -9,7 +9,6 @@ import type { RunOptions, RunPlan } from "./plan.ts";
 
 /** Long enough to outlast a restart of the whole cluster. */
 export const scheduledTtlMs = 120_000;
-const dueWithinMsDefault = 3_600_000;
 const checkHostMsMax = 5_000;
 
 export interface ScheduledRun {

@@ -1,4 +1,5 @@
 /** A holder starts an attempt, and reports how it ended. */
+import { dueWithinMsDefault } from "../../../../api/names.ts";
 import type { StartAttemptBody } from "../../../../api/schemas.ts";
 import type { AttemptStartView } from "../../../../api/types.ts";
 import type { ScheduledStart, StartAttemptCommand } from "../../../../core/locks/commands.ts";
@@ -20,7 +21,6 @@ import { chosenClaimId } from "../request/session-ref.ts";
 import { respondWithClaim } from "./claims.ts";
 
 const jobsMaxDefault = 1_000;
-const dueWithinMsDefault = 3_600_000;
 
 export function startAttempt(exchange: Exchange<"start-attempt">): void {
   const ids = checkedIds(exchange, attemptsVersion);
