@@ -27,6 +27,14 @@ export function scheduleFlagOf(path: string): string {
   return flags[path] ?? path;
 }
 
+/** The result may not be the name of a zone. */
+function readHostZone(): string {
+  const { TZ = "" } = process.env;
+  // Node.js ignores a POSIX rule such as `CET-1CEST`, and reports the system's zone. Every rule has a digit.
+  if (/\d/.test(TZ)) return TZ.replace(/^:?(posix\/)?/, "");
+  return Intl.DateTimeFormat().resolvedOptions().timeZone ?? "";
+}
+
 /** Returns undefined without `--schedule`. Throws a usage error. */
 export async function scheduledRunOf(options: RunOptions): Promise<ScheduledRun | undefined> {
   const { schedule: given, timeZone: zone, dueWithin, maxHold = dueWithinMsDefault, rerun } = options;
@@ -43,7 +51,7 @@ export async function scheduledRunOf(options: RunOptions): Promise<ScheduledRun 
     throw usageError("--due-within must be between 1s and 400d");
   // Other runs start faster without this module.
   const { parseSchedule } = await import("../../server/schedules/schedule.ts");
-  const parsed = parseSchedule(given, zone ?? Intl.DateTimeFormat().resolvedOptions().timeZone ?? "");
+  const parsed = parseSchedule(given, zone ?? readHostZone());
   if ("message" in parsed) {
     const why =
       parsed.field === "timeZone" && zone === undefined ? "this host's time zone is unknown, so " : "";
