@@ -38,12 +38,12 @@ afterEach(async () => {
   rmSync(folder, { recursive: true });
 });
 
-it("token set writes a new secret to the file with mode 0600, and fails if none was issued", async () => {
+it("token set writes a new secret to the file with mode 0600, and warns if none was issued", async () => {
   const file = join(folder, "ci.token");
   writeFileSync(file, "old\n", { mode: 0o644 });
   const set = () => run(["token", "set", "ci", "read:*", "--to", file, "--endpoint", node.origin]);
 
-  expect(await set()).toMatchObject({ code: 73, stderr: expect.stringContaining("--new-secret") });
+  expect(await set()).toMatchObject({ code: 0, stderr: expect.stringContaining("was not written") });
   expect(readFileSync(file, "utf8")).toBe("old\n");
   token = "hft_new";
   expect(await set()).toMatchObject({ code: 0, stdout: "" });
@@ -57,6 +57,7 @@ it("token set can be repeated while the file has the token's secret", async () =
 
   expect(await run(["token", "set", "ci", "read:*", "--to", file, "--endpoint", node.origin])).toMatchObject({
     code: 0,
+    stderr: expect.not.stringContaining("was not written"),
   });
 });
 

@@ -58,9 +58,11 @@ export async function setToken({
     const detail = `token ${name} now exists, but its secret was not received: a response was lost, or another command created it\nRun this again with --new-secret.`;
     throw new CliError({ exitCode: exitCodes.unavailable, code: "secret-lost", detail });
   }
+  // This is no error: a provisioning script may run again after it has moved the secret elsewhere.
   if (options.to !== undefined && token === undefined && !isInFile)
-    throw fileError(
-      `token ${name} was updated, but ${options.to} was not written: an existing token's secret cannot be read\nTo issue a new one, run this again with --new-secret.`,
+    output.note(
+      "warning",
+      `warning: token ${name} was updated, but ${options.to} was not written: an existing token's secret cannot be read\nTo issue a new one, run this again with --new-secret.`,
     );
   if (options.to !== undefined && token !== undefined) writeSecret(options.to, token);
   output.data(response, options.to === undefined ? (token ?? "") : "");
