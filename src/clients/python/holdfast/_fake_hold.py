@@ -19,6 +19,7 @@ class FakeHold(Hold):
         body = b"hf1." + fields.rstrip(b"=")
         self.name, self.fence, self.sequencer = name, fence, f"{body.decode()}.{zlib.crc32(body):08x}"
         self.sequencers, self.notes, self.slots = {name: self.sequencer}, {name: note}, []
+        self.job_key = None
         self.lost = AwaitableEvent()
         self._why, self._is_left, self._blocks = None, False, 0
 

@@ -13,6 +13,7 @@ def test_works_until_it_is_released():
     with FakeHold("job", 7) as hold, FenceGuard().use("job", hold.sequencer):
         hold.wrap(hold.write)("half")
     assert (hold.fence, hold.note, hold.lost.is_set()) == (7, "half", False)
+    assert hold.job_key is None
     with pytest.raises(LockLost, match="released"):
         hold.check()
 
