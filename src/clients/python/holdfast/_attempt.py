@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import math
 import time
 import uuid
@@ -81,7 +82,9 @@ class Attempt:
 
     def record_error(self, error: object) -> None:
         if self._target.keeps_error and self.own_fields:
-            text = f"{type(error).__name__}: {error}"[-_ERROR_LENGTH_MAX:]
+            text = type(error).__name__
+            with contextlib.suppress(Exception):  # A broken `__str__` must not prevent the release.
+                text = f"{text}: {error}"[-_ERROR_LENGTH_MAX:]
             self.error_fields = {"error": text.encode(errors="replace").decode()}
 
     def report(self, outcome: Json) -> None:

@@ -6,7 +6,8 @@ A shutdown delays the term's stop for such a job. If the job is cancelled after 
 from __future__ import annotations
 
 import asyncio
-from typing import Awaitable, Callable, TypeVar
+import types
+from typing import Any, Awaitable, Callable, Generator, TypeVar, cast
 
 from ._elections import campaign_task
 from ._hold import Hold, enclosing_blocks
@@ -22,6 +23,7 @@ class TermJob:
     def __init__(self) -> None:
         blocks = [] if campaign_task.get() is None else enclosing_blocks()
         self._terms = [each for each in blocks if each._state.target.is_campaign]
+        self._cancelled_with: set[Hold] = set()  # The terms after whose stop the work was cancelled.
 
     async def __aenter__(self) -> TermJob:
         return self
@@ -38,21 +40,52 @@ class TermJob:
             if not _is_draining(term):
                 term._jobs.add(self)
         try:
-            result = await work(hold)
+            if terms and not hasattr(asyncio.current_task(), "cancelling"):
+                result = await cast("Awaitable[T]", _observe(work(hold), self._handle_cancellation))
+            else:
+                result = await work(hold)
         finally:
             for term in terms:
-                if term._cancelled_leader is not None and _is_cancelled_with(term):
+                if term._cancelled_leader is not None and self._is_cancelled_with(term):
                     hold._interruption = term._loss() or CLOSED
         if hold._interruption is not None:  # The work has swallowed the cancellation.
             raise asyncio.CancelledError
         return result
 
+    def _handle_cancellation(self) -> None:
+        self._cancelled_with.update(term for term in self._terms if term._cancelled_leader is not None)
 
-def _is_cancelled_with(term: Hold) -> bool:
-    """Before Python 3.11, a task does not show its cancellation, so only the leader's own is known."""
-    task = asyncio.current_task()
-    cancelling = getattr(task, "cancelling", None)
-    return task is term._cancelled_leader if cancelling is None else bool(cancelling())
+    def _is_cancelled_with(self, term: Hold) -> bool:
+        """Before Python 3.11, a task does not show its cancellation, so `run` has to observe it."""
+        task = asyncio.current_task()
+        cancelling = getattr(task, "cancelling", None)
+        if cancelling is not None:
+            return bool(cancelling())
+        return task is term._cancelled_leader or term in self._cancelled_with
+
+
+@types.coroutine
+def _observe(work: Awaitable[T], on_cancellation: Callable[[], None]) -> Generator[Any, None, T]:
+    """Like `await work`, but reports each CancelledError that the task throws into it."""
+
+    async def run() -> T:
+        return await work
+
+    steps = run()
+    thrown: BaseException | None = None
+    while True:
+        try:
+            future = steps.send(None) if thrown is None else steps.throw(thrown)
+        except StopIteration as finished:
+            result: T = finished.value
+            return result
+        try:
+            yield future
+            thrown = None
+        except BaseException as error:
+            thrown = error
+            if isinstance(error, asyncio.CancelledError):
+                on_cancellation()
 
 
 def _is_draining(term: Hold) -> bool:

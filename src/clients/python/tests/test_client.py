@@ -844,13 +844,17 @@ def test_begin_shutdown_returns_to_the_code_that_a_signal_has_interrupted():
     assert h.shutdown()
 
 
-async def test_unlimited_shutdown_interrupts_only_the_leaders_own_job_before_python_3_11():
+def use_tasks_of_python_3_10():
     class OldTask(asyncio.Task):
         @property
         def cancelling(self):
             raise AttributeError
 
     asyncio.get_running_loop().set_task_factory(lambda loop, work, **_: OldTask(work, loop=loop))
+
+
+async def test_unlimited_shutdown_interrupts_only_the_leaders_own_job_before_python_3_11():
+    use_tasks_of_python_3_10()
     _shutdown._DEFAULT_GRACE_SECONDS = 0
     started, cancelled = asyncio.Event(), asyncio.Event()
 
@@ -876,6 +880,34 @@ async def test_unlimited_shutdown_interrupts_only_the_leaders_own_job_before_pyt
         await h.elect_async(PREFIX + "leader", lead)
     assert await h.shutdown_async(None)
     assert [view(name).get("note", "") for name in (A, B)] == ["k", ""]
+
+
+async def test_child_task_that_swallows_its_cancellation_stays_due_before_python_3_11():
+    use_tasks_of_python_3_10()
+    _shutdown._DEFAULT_GRACE_SECONDS = 0
+
+    async def work(_):
+        h.begin_shutdown(None)
+        with contextlib.suppress(asyncio.CancelledError):
+            await asyncio.Event().wait()
+
+    async def lead(_):
+        await asyncio.gather(h.once_async(A, "k", work))
+
+    with contextlib.suppress(HoldfastError):
+        await h.elect_async(B, lead)
+    assert await h.shutdown_async(None)
+    assert other.once(A, "k", lambda _: None).ran
+
+
+def test_keep_error_releases_the_lock_after_an_unprintable_exception():
+    class UnprintableError(Exception):
+        def __str__(self):
+            return None
+
+    with contextlib.suppress(Exception), h.lock(A, overdue_after=60, keep_error=True):
+        raise UnprintableError
+    assert other.holders(A) == []
 
 
 if __name__ == "__main__":
