@@ -108,7 +108,7 @@ func (a *attempt) end(l *Lock, outcome, cause, key string, err error) {
 		fields["jobKey"] = key
 	}
 	if err != nil && l.spec.keepsError && a.isConfirmed {
-		message := err.Error()
+		message := fmt.Sprint(err) // Unlike err.Error, this survives a nil pointer.
 		fields["error"] = message[max(0, len(message)-errorBytesMax):]
 	}
 	c := l.session.client

@@ -163,6 +163,10 @@ func newClaimSpec(resources []Resource, options []LockOption) (*claimSpec, error
 	if spec.isCampaign || spec.isScheduled || spec.isJob && spec.overdueAfter != nil {
 		spec.newFields = map[string]any{"standby": true}
 	}
+	// The cluster validates a schedule after the grant, so a rejected host's minimum hold would block the others.
+	if minHoldMs, _ := spec.fields["minHoldMs"].(int64); spec.isScheduled && minHoldMs > 0 {
+		return nil, invalid("A Schedule already skips a job that has succeeded. Remove MinHold.")
+	}
 	latest, _ := spec.fields["latest"].(string)
 	return spec, errors.Join(spec.checkOverdueAfter(), checkUTF8("name", spec.name), checkUTF8("key", latest), checkMetadata(spec.metadata))
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"regexp"
 	"strings"
@@ -71,5 +72,22 @@ func TestOverdueAfterIsValidatedLocally(t *testing.T) {
 		if !hasCode(err, "invalid") {
 			t.Error(err)
 		}
+	}
+}
+
+func TestAScheduleRejectsAMinimumHold(t *testing.T) {
+	t.Parallel()
+	daily, work := Schedule{Expression: "@daily", TimeZone: "UTC"}, func(context.Context, *Lock) error { return nil }
+	if _, err := newClient(t, Options{}).OnceScheduled(background, t.Name(), daily, work, MinHold(time.Minute)); !hasCode(err, "invalid") {
+		t.Error(err)
+	}
+}
+
+func TestKeepErrorSurvivesANilPointerAsTheError(t *testing.T) {
+	t.Parallel()
+	var failure *net.ParseError
+	work := func(context.Context, *Lock) error { return failure }
+	if err := newClient(t, Options{}).WithLock(background, t.Name(), work, OverdueAfter(time.Hour), KeepError()); err != error(failure) {
+		t.Error(err)
 	}
 }

@@ -127,7 +127,13 @@ final class Attempt {
   }
 
   private static String messageOf(Throwable error) {
-    String text = (error instanceof CompletionException && error.getCause() != null ? error.getCause() : error) + "";
+    Throwable cause = error instanceof CompletionException && error.getCause() != null ? error.getCause() : error;
+    String text;
+    try {
+      text = cause + "";
+    } catch (RuntimeException e) { // A broken getMessage must not prevent the report.
+      text = cause.getClass().getName();
+    }
     // The round trip replaces lone surrogates.
     return new String(text.substring(Math.max(0, text.length() - ERROR_LENGTH_MAX)).getBytes(UTF_8), UTF_8);
   }

@@ -213,6 +213,10 @@ public final class Holdfast implements AutoCloseable {
     if (request.overdueAfterMs > 0) {
       throw new IllegalArgumentException("With a schedule, use dueWithin() instead of overdueAfter().");
     }
+    // The cluster validates a schedule after the grant, so a rejected host's minimum hold would block the others.
+    if (request.hasMinHold()) {
+      throw new IllegalArgumentException("A schedule already skips a job that has succeeded. Remove minHold().");
+    }
     return run(new Once(schedule), request, job);
   }
 

@@ -198,6 +198,10 @@ public final class LockRequest {
     return resources.stream().filter(Resource::isLock).findFirst().orElse(resources.get(0)).name;
   }
 
+  boolean hasMinHold() {
+    return !options.getOrDefault("minHoldMs", 0L).equals(0L);
+  }
+
   private LockRequest with(String field, Object value) {
     Map<String, Object> more = new HashMap<>(options);
     more.put(field, value);
