@@ -13,7 +13,7 @@ async function expectStillHeld({ operator }: Scene, name: string) {
 }
 
 /** No scenario reaches this deadline. */
-const patient = { timeoutMs: 600_000 };
+const longTimeout = { timeoutMs: 600_000 };
 
 /** Starts a function under the lock that is named after `via`, and waits until it runs. */
 async function startWork(scene: Scene, client: Driver, via: string, options: object = {}): Promise<Call> {
@@ -39,7 +39,7 @@ export const shutdown: readonly Scenario[] = [
         await startWork(scene, client, "once"),
       ];
 
-      const shutdowns = [client.send("shutdown", patient), client.send("shutdown", patient)];
+      const shutdowns = [client.send("shutdown", longTimeout), client.send("shutdown", longTimeout)];
 
       await scene.untilEvent(client, term, "signaled");
       await proxy.response(/"leaseMs"/);
@@ -67,7 +67,7 @@ export const shutdown: readonly Scenario[] = [
       const [wait, campaign] = [client.request(taken), client.send("work", { name: taken, via: "elect" })];
       await scene.untilQueued(taken, 2);
 
-      const call = client.send("shutdown", patient);
+      const call = client.send("shutdown", longTimeout);
 
       expect((await wait.reply).error).toBe("other");
       await campaign.reply;
@@ -75,7 +75,7 @@ export const shutdown: readonly Scenario[] = [
       expect((await client.request(scene.name("free")).reply).error).toBe("other");
       await client.release(open);
       expect((await succeeded(call))["drained"]).toBe(true);
-      expect((await client.call("shutdown", patient))["drained"]).toBe(true);
+      expect((await client.call("shutdown", longTimeout))["drained"]).toBe(true);
     },
   },
   {
@@ -104,7 +104,7 @@ export const shutdown: readonly Scenario[] = [
       const job = await startWork(scene, client, "once", { leads: scene.name("leader") });
       const other = await startWork(scene, client, "elect");
 
-      const call = client.send("shutdown", patient);
+      const call = client.send("shutdown", longTimeout);
 
       await scene.untilEvent(client, other, "signaled");
       await expectStillHeld(scene, scene.name("leader"));
@@ -123,7 +123,7 @@ export const shutdown: readonly Scenario[] = [
         const job = await startWork(scene, client, "once", { leads: scene.name("leader") });
         const { claimId } = await scene.operator.holderOf(scene.name("leader"));
 
-        const call = client.send("shutdown", isLost ? patient : { timeoutMs: 12_000 });
+        const call = client.send("shutdown", isLost ? longTimeout : { timeoutMs: 12_000 });
         if (isLost) await scene.operator.request("POST", `claims/${claimId}:revoke`, { reason: "test" });
 
         await scene.untilEvent(client, job, "signaled");
@@ -139,7 +139,7 @@ export const shutdown: readonly Scenario[] = [
     async run(scene) {
       const { client } = await scene.client();
       const [work, term] = [await startWork(scene, client, "lock"), await startWork(scene, client, "elect")];
-      const call = client.send("shutdown", patient);
+      const call = client.send("shutdown", longTimeout);
       await scene.untilEvent(client, term, "signaled");
 
       const closed = client.call("close");
@@ -259,7 +259,7 @@ export const shutdown: readonly Scenario[] = [
         await client.call("resume", { hold: call.id });
         await succeeded(call);
 
-        const draining = client.send("shutdown", recovers ? patient : { timeoutMs: 500 });
+        const draining = client.send("shutdown", recovers ? longTimeout : { timeoutMs: 500 });
         if (recovers) {
           // Outlasts an attempt to close the session.
           await pause(3_000);
