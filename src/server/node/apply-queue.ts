@@ -9,6 +9,8 @@ import type { LogCache } from "./log-cache.ts";
 
 /** Applying this many entries takes a few milliseconds. More would delay ticks and messages. */
 const batchMax = 500;
+/** A replay runs before the code has been optimized, and a long pause then prolongs an election. */
+const replayBatchMax = 100;
 const readBytesMax = 256 * 1024;
 
 export class ApplyQueue {
@@ -59,7 +61,7 @@ export class ApplyQueue {
     }
     if (this.#replayed.length === 0) this.#maybeRead(appliedIndex + 1);
     else this.#requestTurn();
-    return this.#replayed.splice(0, batchMax);
+    return this.#replayed.splice(0, replayBatchMax);
   }
 
   #maybeRead(from: LogIndex): void {
