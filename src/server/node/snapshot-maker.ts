@@ -4,7 +4,7 @@
  * therefore consistent as of one index, regardless of the node's concurrent activity (S7). The job runs in a
  * child process (`snapshot-process.ts`). In tests and the simulator, it runs inline on the caller's thread.
  *
- * A small state needs no second machine: the node encodes it in one turn, and the job only writes the bytes.
+ * A small state needs no second machine: the node copies its records in one turn, and the job encodes and writes them.
  */
 import { decodeCommand } from "../../core/codec/command.ts";
 import { SnapshotEncoder, type SnapshotHeader } from "../../core/codec/snapshot.ts";
@@ -12,10 +12,10 @@ import { apply } from "../../core/locks/machine.ts";
 import { createLockState } from "../../core/locks/packed/state.ts";
 import type { LockState } from "../../core/locks/records.ts";
 import { stateHash } from "../../core/locks/snapshot/hash.ts";
-import { imageOf } from "../../core/locks/snapshot/image.ts";
+import { type ImageRecord, imageOf } from "../../core/locks/snapshot/image.ts";
 import type { Entry, LogIndex } from "../../core/raft/types.ts";
 import type { SnapshotFiles, UnfinishedFile } from "../storage/contract.ts";
-import { readWhole, SnapshotReader } from "./snapshot-reader.ts";
+import { type ReadChunk, readWhole, SnapshotReader } from "./snapshot-reader.ts";
 
 /** A job to snapshot the state as of `header.last`. */
 export interface SnapshotJob {
@@ -27,7 +27,7 @@ export interface SnapshotJob {
    * growth.
    */
   readonly isLate?: boolean;
-  /** The whole snapshot, if the node has encoded it from memory. */
+  /** The whole snapshot, if the node takes it from memory. */
   readonly encoded?: EncodedState | undefined;
   /** True if no entry is discarded because of this snapshot. */
   readonly isInterim?: boolean;
@@ -58,6 +58,9 @@ export interface SnapshotMaker {
   close(): Promise<void>;
 }
 
+/** How much of a small snapshot the node verifies in one turn of its own event loop. */
+const readBackBytes = 64 * 1024;
+
 /** Creates a maker that runs in the caller's thread and yields at every read and write. */
 export function createInlineMaker(files: SnapshotFiles): SnapshotMaker {
   let isClosed = false;
@@ -87,10 +90,13 @@ export function createMaker(files: SnapshotFiles, large: SnapshotMaker): Snapsho
   };
 }
 
-/** Encodes the whole state at once, so that it may change while the file is written. */
+/**
+ * Copies the records at once, so that the state may change while the file is written. Each chunk is encoded only
+ * when it is written: this code runs too rarely to be optimized, and one long pause can cause an election.
+ */
 export function encodeState(header: SnapshotHeader, state: LockState): EncodedState {
   const hash = stateHash(state);
-  return { chunks: [...chunksOf(header, state, hash)], hash };
+  return { chunks: encodeImage(header, state.version, [...imageOf(state)], hash), hash };
 }
 
 /** Runs one snapshot job. An unreadable snapshot counts as a disk failure. */
@@ -117,7 +123,9 @@ export function makeSnapshot(
   const load = (index: LogIndex, then: (state: LockState) => void): void => {
     // Skip the version check: the node has already applied this snapshot's entries, so it supports their version.
     const reader = new SnapshotReader({ clusterId: header.clusterId, knownVersion: Infinity }, index);
-    readWhole(reader, files.read.bind(files, index), (result) => {
+    const read: ReadChunk = (offset, bytesMax, ...rest) =>
+      files.read(index, offset, encoded === undefined ? bytesMax : readBackBytes, ...rest);
+    readWhole(reader, read, (result) => {
       if (result.kind === "loaded") return then(result.loaded.state);
       if (result.kind === "failed" || result.kind === "newer-version") return fail(result.error);
       // Installing a snapshot from the leader may have deleted this one. In that case, the job has been cancelled.
@@ -174,14 +182,23 @@ function applyTo(state: LockState, { index, time, kind, data }: Entry): void {
 }
 
 /** Encodes the state as a sequence of chunks. */
-export function* chunksOf(
+export function chunksOf(
   header: SnapshotHeader,
   state: LockState,
   hash: string,
 ): Generator<Uint8Array, void> {
+  return encodeImage(header, state.version, imageOf(state), hash);
+}
+
+function* encodeImage(
+  header: SnapshotHeader,
+  version: number,
+  image: Iterable<ImageRecord>,
+  hash: string,
+): Generator<Uint8Array, void> {
   const encoder = new SnapshotEncoder();
-  yield encoder.begin(header, state.version);
-  for (const record of imageOf(state)) {
+  yield encoder.begin(header, version);
+  for (const record of image) {
     const chunk = encoder.add(record);
     if (chunk !== undefined) yield chunk;
   }

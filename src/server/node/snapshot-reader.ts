@@ -125,7 +125,7 @@ export type SnapshotReadResult =
  * Reads at most `bytesMax` bytes of a file, starting at `offset`. Reuses the `memory` buffer if its length is
  * exactly `bytesMax`.
  */
-type ReadChunk = (offset: number, bytesMax: number, done: ReadDone, memory?: Uint8Array) => void;
+export type ReadChunk = (offset: number, bytesMax: number, done: ReadDone, memory?: Uint8Array) => void;
 
 /** Reads and verifies a complete snapshot file. */
 export function readWhole(

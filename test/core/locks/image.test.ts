@@ -6,7 +6,7 @@ import { Source } from "../../../src/core/codec/fields.ts";
 import { decodeImageRecord, encodeImageRecord } from "../../../src/core/codec/image.ts";
 import { SnapshotDecoder, SnapshotEncoder } from "../../../src/core/codec/snapshot.ts";
 import { checkLockState } from "../../../src/core/locks/invariants.ts";
-import { apply } from "../../../src/core/locks/machine.ts";
+import { apply, newestVersion } from "../../../src/core/locks/machine.ts";
 import { createLockState, tableOf } from "../../../src/core/locks/packed/state.ts";
 import type { LockState } from "../../../src/core/locks/records.ts";
 import { stateHash } from "../../../src/core/locks/snapshot/hash.ts";
@@ -303,6 +303,19 @@ it("a restored state has the jobs, reports, standbys and acknowledged claims, an
     }
   }
   expect([...seen].sort()).toEqual(["acknowledged", "jobs", "reports", "standbys"]);
+});
+
+it("later entries do not modify an image's records, so they can be encoded afterward", () => {
+  for (let seed = 1; seed <= 40; seed++) {
+    const log = new RandomLog(createPrng(seed, "unmodified"), newestVersion - (seed % 2));
+    const images = Array.from({ length: 15 }, () => {
+      for (let step = 0; step < 10; step++) log.step();
+      const records = [...imageOf(log.bench.state)];
+      return { records, json: JSON.stringify(records) };
+    });
+
+    for (const { records, json } of images) expect(JSON.stringify(records), `seed ${seed}`).toBe(json);
+  }
 });
 
 it("a restored state knows that a job's attempt is a step", () => {

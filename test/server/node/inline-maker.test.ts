@@ -1,6 +1,9 @@
-/** A node can shut down while it writes a small snapshot itself. */
+/** A node writes a small snapshot itself, between its other work. */
 import { expect, it, vi } from "vitest";
-import { createInlineMaker } from "../../../src/server/node/snapshot-maker.ts";
+import { SnapshotEncoder } from "../../../src/core/codec/snapshot.ts";
+import { createConfiguration } from "../../../src/core/raft/configuration.ts";
+import { chunksOf, createInlineMaker, encodeState } from "../../../src/server/node/snapshot-maker.ts";
+import { Bench } from "../../core/locks/bench.ts";
 
 it("a closed maker appends nothing more, because its file is closed too", async () => {
   const [create, append, done] = [vi.fn(), vi.fn(), vi.fn()];
@@ -13,4 +16,25 @@ it("a closed maker appends nothing more, because its file is closed too", async 
   append.mock.lastCall?.[1](undefined);
 
   expect([append.mock.calls.length, done.mock.calls.length]).toEqual([1, 0]);
+});
+
+it("encodes a small state only as it is written, and as it was at the start", () => {
+  const bench = new Bench();
+  bench.open("s");
+  bench.acquire("s", "before");
+  const header = {
+    clusterId: "c",
+    last: { index: 1, term: 1, time: 0, chain: 0 },
+    configuration: { index: 0, configuration: createConfiguration(["n1@a"]) },
+  };
+  const add = vi.spyOn(SnapshotEncoder.prototype, "add");
+
+  const { chunks, hash } = encodeState(header, bench.state);
+  const encodedAtOnce = add.mock.calls.length;
+  add.mockRestore();
+  const expected = [...chunksOf(header, bench.state, hash)];
+  bench.acquire("s", "after", { lock: "other" });
+
+  expect(encodedAtOnce).toBe(0);
+  expect([...chunks]).toEqual(expected);
 });

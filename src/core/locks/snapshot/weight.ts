@@ -1,11 +1,11 @@
 /**
- * Decides whether a state is small enough to be encoded and hashed without a long pause. The divergence check
+ * Decides whether a state is small enough to be copied and hashed without a long pause. The divergence check
  * depends on the result, so changing it needs a new lock machine version.
  */
 import { claimTextLength, sessionTextLength } from "../memory-usage.ts";
 import type { Claim, ReadableState } from "../records.ts";
 
-/** A state of this weight takes about 20 ms, or twice that if it consists of ended claims. */
+/** A state of this weight takes about 150 ms on a slow core, before the code has been optimized. */
 export const smallWeightMax = 5_000;
 
 /** Strings of this length take as long as one record. */
