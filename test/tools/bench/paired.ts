@@ -91,7 +91,9 @@ async function compare(
   const results = sides.map((side) => ({ side, rows: [] as Figures[] }));
   for (let round = 0; round <= rounds; round++) {
     const first = round % results.length;
-    for (const { side, rows } of [...results.slice(first), ...results.slice(0, first)]) {
+    const order = [...results.slice(first), ...results.slice(0, first)];
+    // Otherwise each side would always follow the same one, and pay for the work that it leaves behind.
+    for (const { side, rows } of round % 2 === 0 ? order : order.reverse()) {
       signalSnapshots(side.cluster, "SIGCONT");
       const figures = await measure(side, round);
       signalSnapshots(side.cluster, "SIGSTOP");
