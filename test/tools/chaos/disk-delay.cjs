@@ -1,13 +1,13 @@
 /**
- * Preloaded into a node to delay its log writes. While the file named by CHAOS_DISK_DELAY exists, each write
+ * Preloaded into a node to delay its log writes. While a file listed in CHAOS_DISK_DELAYS exists, each write
  * takes the number of milliseconds that it contains. Removing the file releases the writes that are waiting.
  */
 const { existsSync, readFileSync } = require("node:fs");
 const { setTimeout: sleep } = require("node:timers/promises");
 
-const file = process.env.CHAOS_DISK_DELAY;
+const files = JSON.parse(process.env.CHAOS_DISK_DELAYS);
 
-function delayMs() {
+function delayMsIn(file) {
   try {
     return Number(readFileSync(file, "utf8"));
   } catch {
@@ -16,7 +16,8 @@ function delayMs() {
 }
 
 async function delay() {
-  for (const startMs = performance.now(); performance.now() - startMs < delayMs(); ) await sleep(10);
+  for (const startMs = performance.now(); performance.now() - startMs < Math.max(...files.map(delayMsIn)); )
+    await sleep(10);
 }
 
 const { dlopen } = process;
@@ -25,5 +26,5 @@ process.dlopen = (addon, ...rest) => {
   const { batch_write: write } = addon.exports;
   if (write === undefined) return;
   addon.exports.batch_write = (...args) =>
-    existsSync(file) ? delay().then(() => write(...args)) : write(...args);
+    files.some(existsSync) ? delay().then(() => write(...args)) : write(...args);
 };

@@ -8,7 +8,7 @@ import { execFile } from "node:child_process";
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { createServer } from "node:net";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { promisify } from "node:util";
 import type { ClusterView } from "../../../src/api/types.ts";
 import type { Prng } from "../../../src/base/prng.ts";
@@ -138,7 +138,8 @@ export class Member {
   start(options: { readonly config?: string; readonly data?: string } = {}): void {
     this.#expected = undefined;
     const preload = JSON.stringify(join(root, "test/tools/chaos/disk-delay.cjs"));
-    const environment = { NODE_OPTIONS: `--require ${preload}`, CHAOS_DISK_DELAY: this.diskDelayPath };
+    const delays = [this.diskDelayPath, sharedDiskDelayPath(dirname(this.#configPath))];
+    const environment = { NODE_OPTIONS: `--require ${preload}`, CHAOS_DISK_DELAYS: JSON.stringify(delays) };
     this.node.start({
       ...options,
       hasOwnSession: this.build.hasOwnSession,
@@ -223,6 +224,11 @@ export function classifyExit(
  */
 export function isStorageRejection({ code, signal }: Exit): boolean {
   return code === 70 || code === 73 || code === 78 || signal === "SIGABRT";
+}
+
+/** The file that delays the disk writes of all members in this directory. */
+export function sharedDiskDelayPath(directory: string): string {
+  return join(directory, "disk-delay");
 }
 
 export function formatExit({ code, signal }: Exit): string {
@@ -365,7 +371,7 @@ export class Members {
     while (performance.now() < until) {
       const leader = await this.currentLeader();
       if (leader !== undefined && (await leader.isReady())) return leader;
-      await pause(30);
+      await pause(100);
     }
     throw new Error(`no leader within ${limitMs} ms`);
   }
@@ -378,7 +384,7 @@ export class Members {
       const readiness = await Promise.all(remaining.map((member) => member.isReady()));
       const lacking = remaining.filter((_, i) => readiness[i] !== true);
       if (lacking.length === 0 || performance.now() >= until) return lacking;
-      await pause(30);
+      await pause(100);
     }
   }
 

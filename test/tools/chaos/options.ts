@@ -7,6 +7,8 @@ export interface ChaosOptions {
   readonly profile: "faults" | "production";
   /** For the production profile: a commit, or a folder of release files. Defaults to this checkout. */
   readonly release: string | undefined;
+  /** For the production profile: the events to play. Defaults to all. */
+  readonly events: readonly string[] | undefined;
   readonly seed: number;
   /** The cluster sizes to run, in sequence. */
   readonly nodes: readonly number[];
@@ -44,12 +46,13 @@ Runs real clusters under process, network, disk and client faults, and checks th
   --json FILE   write the results to FILE as JSON
   --judge FILE  check a saved history.jsonl instead of running a cluster, and time each checker
 
-npm run chaos -- --profile production [--seed S] [--minutes M] [--release R] [--keep]
+npm run chaos -- --profile production [--seed S] [--minutes M] [--release R] [--events A,B] [--keep]
 
 Runs applications in every language on a secured cluster behind nginx, through routine events and faults, and checks their ledger.
 
   --minutes M   how long the applications run; default and minimum 3
   --release R   test this commit or folder of release files; default: build this checkout's
+  --events A,B  after the upgrade, play only these events; an unknown name lists them
 `;
 
 /** Throws UsageError if an argument is invalid. */
@@ -59,7 +62,7 @@ export function parseOptions(args: readonly string[]): ChaosOptions {
   if (profile !== "faults" && profile !== "production")
     throw new UsageError(`--profile must be faults or production, not ${profile}`);
   const unsupported =
-    profile === "faults" ? ["release"] : ["nodes", "faults", "kinds", "rounds", "json", "judge"];
+    profile === "faults" ? ["release", "events"] : ["nodes", "faults", "kinds", "rounds", "json", "judge"];
   for (const token of tokens)
     if (token.kind === "option" && unsupported.includes(token.name))
       throw new UsageError(`--${token.name} does not apply to the profile ${profile}`);
@@ -67,6 +70,7 @@ export function parseOptions(args: readonly string[]): ChaosOptions {
     isHelp: values.help,
     profile,
     release: values.release,
+    events: values.events?.split(","),
     seed: parseInteger("--seed", values.seed, 0, 2 ** 31),
     nodes: values.nodes === undefined ? [3, 5] : [parseNodes(values.nodes)],
     faults: parseInteger(
@@ -95,6 +99,7 @@ function parse(args: readonly string[]) {
       options: {
         profile: { type: "string", default: "faults" },
         release: { type: "string" },
+        events: { type: "string" },
         help: { type: "boolean", default: false },
         seed: { type: "string", default: "1" },
         nodes: { type: "string" },

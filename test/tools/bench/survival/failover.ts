@@ -1,8 +1,6 @@
 /** Kills the leader, or all nodes, under a crowd of idle holders while each node has a CPU quota. */
-import { once } from "node:events";
-import { connect } from "node:net";
+import { isListening } from "../../../support/ports.ts";
 import { pause, until } from "../../../support/wait.ts";
-import type { Member } from "../peers/system.ts";
 import { measureIdleCores } from "../processes.ts";
 import type { Clients } from "./clients.ts";
 import type { ClientKind } from "./options.ts";
@@ -94,14 +92,4 @@ async function restart(bed: Testbed, index: number): Promise<void> {
   bed.servers.revert("kill", index);
   await until(() => isListening(bed.member(index)), 60_000);
   bed.throttle(index);
-}
-
-function isListening({ host, port }: Member): Promise<boolean> {
-  const socket = connect({ host, port });
-  return once(socket, "connect")
-    .then(
-      () => true,
-      () => false,
-    )
-    .finally(() => socket.destroy());
 }

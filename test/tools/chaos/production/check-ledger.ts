@@ -1,5 +1,5 @@
 /** The checks that need only the ledger. Each is pure, and returns its violations. */
-import { type Hold, type Ledger, semaphoreCapacity, type Task } from "./ledger.ts";
+import { type Hold, isOfCrowd, type Ledger, resumeMs, semaphoreCapacity, type Task } from "./ledger.ts";
 
 export function findConflicts(ledger: Ledger): readonly string[] {
   const holders = new Map<string, readonly Hold[]>();
@@ -48,11 +48,35 @@ export function findLosses(ledger: Ledger): readonly string[] {
     const expectedFrom = instance.killed ?? (form === "elect" ? instance.stopping : undefined);
     const signals = holds.flatMap(({ end }) => (end?.state === "signaled" ? end : []));
     const loss = [...signals, ...(result?.code === "lock-lost" ? [result] : [])].find(
-      ({ line, ms }) => line < (expectedFrom?.line ?? Infinity) && !ledger.allows("losses", ms),
+      ({ line, ms }) => line < (expectedFrom?.line ?? Infinity) && !ledger.explainsLoss(ms),
     );
     return loss === undefined || ending === "hang"
       ? []
       : `${ledger.describe(task, loss)}: ${loss.detail || result?.detail}`;
+  });
+}
+
+/**
+ * After an outage, some application gets a lock within seconds. So does every current client that lost a role for
+ * which no other replica campaigns. Clients of the previous release may wait for their old session to expire.
+ */
+export function findSlowRecoveries(ledger: Ledger): readonly string[] {
+  const outages = [...ledger.events.values()].filter(({ impact }) => ["outages", "losses"].includes(impact));
+  return outages.flatMap((outage) => {
+    const { name, fromMs, toMs } = outage;
+    const deadlineMs = toMs + resumeMs;
+    // The recovery is judged after the last of several overlapping outages.
+    if (outages.some((other) => other.toMs > toMs && other.fromMs < deadlineMs)) return [];
+    const resumed = ledger.holds.filter(({ begin }) => fromMs <= begin.ms && begin.ms <= deadlineMs);
+    if (!resumed.some(({ begin }) => begin.ms >= toMs)) return `no grant within ${resumeMs} ms of ${name}`;
+    return ledger.holds.flatMap(({ task, end }) => {
+      const { isPrevious, stopping, killed } = task.instance;
+      if (!task.isRole || end === undefined || end.ms < fromMs || end.ms > toMs) return [];
+      if (isPrevious || ((stopping ?? killed)?.ms ?? Infinity) < deadlineMs) return [];
+      return resumed.some((next) => next.task.name === task.name && next.begin.line > end.line)
+        ? []
+        : `${ledger.describe(task, end)} did not resume within ${resumeMs} ms of ${name}`;
+    });
   });
 }
 
@@ -122,7 +146,9 @@ export function findErrors(ledger: Ledger): readonly string[] {
 
 /** In each healthy period, every replica gets a lock and every lock is used, so none has leaked. */
 export function findStarvation(ledger: Ledger): readonly string[] {
-  const subjectsOf = ({ name, instance }: Task): readonly string[] => [name, instance.replica];
+  // The crowd only keeps its locks.
+  const subjectsOf = (task: Task): readonly string[] =>
+    isOfCrowd(task) ? [task.name] : [task.name, task.instance.replica];
   const subjects = [...new Set([...ledger.tasks.values()].flatMap(subjectsOf))];
   const periods = [...ledger.events.values()].filter(({ name }) => name === "healthy");
   return periods.flatMap(({ fromMs, toMs }, i) => {
@@ -132,6 +158,9 @@ export function findStarvation(ledger: Ledger): readonly string[] {
     const served = new Set(
       holds.flatMap(({ task, begin }) => (begin.ms < fromMs ? task.name : subjectsOf(task))),
     );
+    // A skipped job has had its lock too.
+    for (const { form, name, sent, result } of ledger.tasks.values())
+      if (form === "once" && result?.code === "ok" && fromMs <= sent.ms && sent.ms <= toMs) served.add(name);
     return subjects
       .filter((one) => !served.has(one))
       .map((one) => `no grant for ${one} in healthy period ${i + 1}`);

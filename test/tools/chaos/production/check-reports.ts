@@ -1,9 +1,11 @@
 /** Compares what the cluster reports with the ledger. Each function is pure, and returns its violations. */
 import type { HistoryStatsView, HistoryView, JobView } from "../../../../src/api/types.ts";
-import type { Hold, Ledger, Task } from "./ledger.ts";
+import { type Hold, isOfCrowd, type Ledger, type Task } from "./ledger.ts";
 
 /** The share of holds that reported gaps may hide. */
 const gapShareMax = 0.1;
+/** Records older than this may have been rotated. */
+const retainedMs = 15 * 60_000;
 
 export function compareHistory(ledger: Ledger, pages: readonly HistoryView[]): readonly string[] {
   const records = pages.flatMap(({ items }) => items).filter(({ fence }) => fence !== undefined);
@@ -11,7 +13,8 @@ export function compareHistory(ledger: Ledger, pages: readonly HistoryView[]): r
   const violations =
     byFence.size < records.length ? [`${records.length - byFence.size} duplicate records`] : [];
   const missing: Hold[] = [];
-  for (const hold of ledger.holds) {
+  const holds = ledger.holds.filter(({ task }) => !isOfCrowd(task));
+  for (const hold of holds) {
     const { task, fence, begin, end } = hold;
     const record = byFence.get(fence);
     byFence.delete(fence);
@@ -20,6 +23,7 @@ export function compareHistory(ledger: Ledger, pages: readonly HistoryView[]): r
       !record.resources.some((resource) => Object.values(resource).includes(task.name)) ||
       record.token !== task.instance.token ||
       record.outcome !== (outcomeOf(hold, ledger) ?? record.outcome) ||
+      (record.outcome === "succeeded" && record.jobKey !== task.key) ||
       (task.form !== "elect" && end?.state !== "finished" && record.outcome === "succeeded")
     )
       violations.push(
@@ -32,8 +36,14 @@ export function compareHistory(ledger: Ledger, pages: readonly HistoryView[]): r
 
   const gaps = pages.flatMap((page) => page.gaps);
   const unexplained = missing.filter(({ task }) => !isInGap(task, gaps));
-  if (missing.length - unexplained.length > gapShareMax * ledger.holds.length)
-    violations.push(`gaps hide ${missing.length - unexplained.length} of ${ledger.holds.length} holds`);
+  const rotations = gaps.filter(({ reason }) => reason.startsWith("rotated"));
+  const retainedFromMs = (holds.at(-1)?.begin.ms ?? 0) - retainedMs;
+  const rotated = missing.filter(({ task, begin }) => begin.ms < retainedFromMs && isInGap(task, rotations));
+  const [hidden, retained] = [
+    missing.length - unexplained.length - rotated.length,
+    holds.length - rotated.length,
+  ];
+  if (hidden > gapShareMax * retained) violations.push(`gaps hide ${hidden} of ${retained} holds`);
   const omitted = pages.reduce((sum, page) => sum + page.omitted, 0);
   // Only short claims may be omitted.
   const lacking = unexplained.filter(({ task }) => unexplained.length > omitted || task.workMs > 2_000);
@@ -45,7 +55,7 @@ export function compareHistory(ledger: Ledger, pages: readonly HistoryView[]): r
 
 /** The totals are exact, but a call that an event disturbed may have had a grant that it never saw. */
 export function compareStatistics(ledger: Ledger, { items, gaps }: HistoryStatsView): readonly string[] {
-  const all = [...ledger.tasks.values()];
+  const all = [...ledger.tasks.values()].filter((task) => !isOfCrowd(task));
   return [...new Set(all.map(({ name }) => name))].flatMap((name) => {
     const holds = { min: 0, max: 0 };
     const failures = { min: 0, max: 0 };
@@ -91,8 +101,9 @@ export function compareJobs(ledger: Ledger, jobs: readonly JobView[]): readonly 
       .slice(outcomes.lastIndexOf(undefined) + 1)
       .slice(-14)
       .reverse();
-    if (expected.length === 0) return `${name} has no run to compare`;
     const job = jobs.find((one) => one.name === name);
+    // A scheduled job may not have been due in the last healthy period.
+    if (expected.length === 0 && job?.schedule === undefined) return `${name} has no run to compare`;
     const failures = expected.indexOf("succeeded");
     const isEqual =
       expected.every((outcome, i) => job?.runs[i]?.outcome === outcome) &&
@@ -105,9 +116,8 @@ export function compareJobs(ledger: Ledger, jobs: readonly JobView[]): readonly 
 
 /** Returns a job's outcome, or undefined if the application may have been unable to report it. */
 function outcomeOf({ task, end }: Hold, ledger: Ledger): string | undefined {
-  const { form, result, instance, ending } = task;
-  if (form !== "once" || instance.isPrevious || !result || ledger.allows("losses", result.ms))
-    return undefined;
+  const { form, result, ending } = task;
+  if (form !== "once" || !result || ledger.allows("losses", result.ms)) return undefined;
   if (result.code === "ok") return "succeeded";
   if (result.code === "failed") return "failed";
   return ending === "hang" && end?.state === "signaled" ? "terminated" : undefined;

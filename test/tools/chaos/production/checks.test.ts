@@ -4,7 +4,7 @@ import { compareHistory, compareJobs, compareStatistics } from "./check-reports.
 import { Ledger } from "./ledger.ts";
 import { findGrowth } from "./resources.ts";
 
-/** `1 once` starts the instance `1` and sends it task 1. All tasks use one name. A line takes one second. */
+/** `1 once` starts the instance `1` and sends it task 1. Tasks use one name, except with `other`. A line takes one second. */
 function ledgerOf(script: string) {
   const ledger = new Ledger();
   let ms = 0;
@@ -23,7 +23,14 @@ function ledgerOf(script: string) {
         kind: "task",
         id: Number(id),
         instance: id,
-        spec: { form: word, name: "a", key: "k", workMs: 1, ending },
+        spec: {
+          form: word,
+          name: ending === "other" ? "b" : "a",
+          key: "k",
+          workMs: 1,
+          ending,
+          isRole: word === "elect",
+        },
       });
     }
   }
@@ -33,6 +40,7 @@ function ledgerOf(script: string) {
 const held = (form: string, id = 1, fence = id) => `${id} ${form}; ${id} begin ${fence}`;
 const ran = (end: string, result: string, id = 1) =>
   `${held("once", id)}; ${id} end ${end}; ${id} result ${result}`;
+const lostRole = `${held("elect")}; event losses; 1 end signaled; healed; 2 exclusive other; 2 begin 2`;
 
 describe("the ledger's checks", () => {
   it.each([
@@ -49,11 +57,18 @@ describe("the ledger's checks", () => {
     ["findStaleFences", 1, `1 shared; ${held("shared", 2)}; 1 begin 2`],
     ["findStaleFences", 1, `1 exclusive; ${held("shared", 2)}; 1 begin 1`],
     ["findStaleFences", 1, `${held("permit", 1, 9)}; ${held("permit", 2)}`],
-    ["findLosses", 0, `event losses; healed; ${ran("signaled", "lock-lost")}`],
+    ["findLosses", 0, `event losses; later; healed; ${ran("signaled", "lock-lost")}`],
+    ["findLosses", 1, `event losses; healed; ${ran("signaled", "lock-lost")}`],
+    ["findLosses", 1, `event losses; ${ran("signaled", "lock-lost")}; later; healed`],
     ["findLosses", 0, `${held("elect")}; 1 stopping; 1 end signaled`],
-    ["findLosses", 1, `event losses; healed; later; ${ran("signaled", "lock-lost")}`],
-    ["findLosses", 1, `event outages; ${ran("finished", "lock-lost")}`],
+    ["findLosses", 1, `event losses; later; healed; later; ${ran("signaled", "lock-lost")}`],
+    ["findLosses", 1, `event outages; later; ${ran("finished", "lock-lost")}`],
     ["findLosses", 1, `${held("once")}; 1 stopping; 1 end signaled`],
+    ["findSlowRecoveries", 0, `event outages; healed; ${held("once")}`],
+    ["findSlowRecoveries", 1, `event outages; healed; later; ${held("once")}`],
+    ["findSlowRecoveries", 0, `${lostRole}; 1 begin 3`],
+    ["findSlowRecoveries", 0, `${lostRole}; 1 killed`],
+    ["findSlowRecoveries", 1, `${lostRole}; later; 1 begin 3`],
     ["findRepeatedJobs", 0, `${ran("failed", "failed")}; ${held("once", 2)}`],
     ["findRepeatedJobs", 0, `${held("once")}; 1 end finished; 1 killed; ${held("once", 2)}`],
     ["findRepeatedJobs", 1, `event losses; ${ran("finished", "ok")}; ${held("once", 2)}`],
@@ -92,7 +107,8 @@ describe("the comparisons with the ledger", () => {
 
     expect(compare([first, second])).toBe("");
     expect(compare([first])).toContain("has no record");
-    expect(compare([first], [{ to: "2030-01-01" }])).toContain("gaps hide 1 of 2");
+    expect(compare([first], [{ to: "2030-01-01", reason: "rotated" }])).toContain("gaps hide 1 of 2");
+    expect(compare([{ ...first, jobKey: "other" }, second])).toContain("ended as finished");
     expect(compare([first, second, second])).toContain("duplicate");
     expect(compare([first, second, record(3, "succeeded")])).toContain("no application ran");
     expect(compare([first, record(2, "succeeded")])).toContain("ended as failed");
@@ -119,14 +135,15 @@ describe("the comparisons with the ledger", () => {
 });
 
 describe("findGrowth", () => {
-  it.each(["memoryMiB", "threads", "descriptors"])(
+  it.each(["memoryMiB", "threads", "descriptors", "diskMiB"])(
     "tells a leak of %s from a warm-up and from bursts",
     (field) => {
       const check = (valueAt: (second: number) => number) => {
-        const samples = Array.from({ length: 1_800 }, (_, i) => ({
+        const samples = Array.from({ length: 7_200 }, (_, i) => ({
           memoryMiB: 1,
           threads: 1,
           descriptors: 1,
+          diskMiB: 1,
           [field]: valueAt(i),
         }));
         return findGrowth(new Map([["go", samples]]));

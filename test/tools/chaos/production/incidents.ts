@@ -77,7 +77,7 @@ export const crashApplication: ScheduledEvent = {
 const alertLimitMs = 120_000;
 
 /** Keeps a fault for `holdMs`, and until an alert with these label values fires that did not fire before. */
-async function untilAlert(
+export async function untilAlert(
   { site, violations }: World,
   labels: readonly string[],
   inject: () => Undo | Promise<Undo>,
@@ -97,7 +97,7 @@ async function untilAlert(
   }
 }
 
-async function killAll(victims: readonly Member[]): Promise<Undo> {
+export async function killAll(victims: readonly Member[]): Promise<Undo> {
   await Promise.all(victims.map((victim) => victim.kill()));
   return combineUndos(victims.map((victim) => () => victim.start()));
 }
@@ -132,19 +132,6 @@ export const lastingNodeFaults: readonly ScheduledEvent[] = [
       const dialers = ["clients", ...members.all.map((one) => one.id).filter((other) => other !== id)];
       const block = (): Undo => combineUndos(dialers.map((dialer) => members.network.blockDial(dialer, id)));
       return untilAlert(world, ["HoldfastMemberUnhealthy", node.endpoint], block, ttlMs);
-    },
-  },
-  {
-    name: "quorum-lost",
-    impact: "losses",
-    run(world, random) {
-      const victims = world.site.members.all.filter((member) => member !== world.site.longLived);
-      return untilAlert(
-        world,
-        ["HoldfastNobodyServes"],
-        () => killAll(victims),
-        random.between(0, 1.5 * ttlMs),
-      );
     },
   },
 ];

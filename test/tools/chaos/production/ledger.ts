@@ -16,8 +16,13 @@ export interface TaskSpec {
   readonly form: Form;
   readonly name: string;
   readonly workMs: number;
-  /** For a job. One that hangs exceeds its maximum hold time. */
+  /** An election with one candidate, who leads until its shutdown. */
+  readonly isRole?: boolean;
+  /** For a job. */
   readonly key?: string;
+  /** The client gets a schedule instead of the key, and the cluster must compute the same key. */
+  readonly isScheduled?: boolean;
+  /** A job that hangs exceeds its maximum hold time. */
   readonly ending?: "succeed" | "fail" | "hang";
 }
 
@@ -77,7 +82,16 @@ export interface Period {
 
 /** The default TTL. An event's effects can surface this much later. */
 export const ttlMs = 15_000;
+/** The outage that every holder survives, as measured in docs/reference/benchmarks.md. */
+export const survivedMs = 11_000;
+/** How soon work must resume after an outage. A lock that waits for its session to expire takes 20 s. */
+export const resumeMs = 12_000;
 export const semaphoreCapacity = 2;
+
+/** The crowd's locks are outside the prefix whose history is compared. */
+export function isOfCrowd({ instance }: Task): boolean {
+  return instance.replica === "crowd";
+}
 
 export class Ledger {
   readonly instances = new Map<string, Instance>();
@@ -142,6 +156,13 @@ export class Ledger {
   /** Returns true if an event with at least this impact was in progress at that time, or had just ended. */
   allows(impact: Impact, ms: number): boolean {
     return this.#eventsAround(ms).some((event) => impacts.indexOf(event.impact) >= impacts.indexOf(impact));
+  }
+
+  /** Returns true if, by that time, an outage had lasted longer than a holder must survive. */
+  explainsLoss(ms: number): boolean {
+    return this.#eventsAround(ms).some(
+      ({ impact, fromMs, toMs }) => impact === "losses" && Math.min(ms, toMs) - fromMs >= survivedMs,
+    );
   }
 
   describe({ id, instance, form, name, key }: Task, { line, ms }: Point): string {

@@ -7,14 +7,25 @@ import { find } from "../../../interop/programs.ts";
 import { root } from "../../../support/root.ts";
 import { missingLanguages } from "../languages.ts";
 import type { ChaosOptions } from "../options.ts";
+import { canSetQuotas } from "./quotas.ts";
 import { previousCommit } from "./releases.ts";
 import { runProfile, type Verdict } from "./run.ts";
+import { eventNames } from "./schedule.ts";
 import { Workspace } from "./workspace.ts";
 
 const shownMax = 5;
 
 /** Exits the process, because the events of a run that ends early cannot be canceled. */
-export async function runProduction({ seed, minutes = 3, release, isKept }: ChaosOptions): Promise<never> {
+export async function runProduction({
+  seed,
+  minutes = 3,
+  release,
+  events = eventNames,
+  isKept,
+}: ChaosOptions): Promise<never> {
+  const unknown = events.find((name) => !eventNames.includes(name));
+  if (unknown !== undefined)
+    return exit(64, [`--events must be among ${eventNames.join(", ")}, not ${unknown}`]);
   const [missing] = missingPrerequisites();
   if (missing !== undefined) return exit(0, [`skipped: ${missing}`, "0 passed, 0 failed, 1 skipped"]);
   const workspace = new Workspace(join(root, "test/.artifacts/chaos", `production-${seed}`));
@@ -24,7 +35,7 @@ export async function runProduction({ seed, minutes = 3, release, isKept }: Chao
     for (const event of ["SIGINT", "SIGTERM", "uncaughtException"]) process.on(event, reject);
   });
   const verdict = await Promise.race([
-    runProfile({ seed, minutes, release, workspace, progress }),
+    runProfile({ seed, minutes, release, events, workspace, progress }),
     interrupted,
   ]).catch((error): Verdict => ({ "the run completes": [inspect(error)] }));
   await workspace.close();
@@ -40,10 +51,15 @@ export async function runProduction({ seed, minutes = 3, release, isKept }: Chao
     lines.push(`artifacts saved in ${workspace.artifacts}`);
   } else rmSync(workspace.artifacts, { recursive: true });
   const options = `--seed ${seed} --minutes ${minutes}${release ? ` --release ${release}` : ""}`;
-  if (failed > 0) lines.push(`replay: npm run chaos -- --profile production ${options}`);
+  if (failed > 0)
+    lines.push(
+      `replay: npm run chaos -- --profile production ${options}${events === eventNames ? "" : ` --events ${events}`}`,
+    );
+  const skips = canSetQuotas() ? [] : ["skipped: CPU quotas (it needs to create cgroups)"];
   return exit(Math.min(failed, 1), [
     ...lines,
-    `${checks.length - failed} passed, ${failed} failed, 0 skipped`,
+    ...skips,
+    `${checks.length - failed} passed, ${failed} failed, ${skips.length} skipped`,
   ]);
 }
 

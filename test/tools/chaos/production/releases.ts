@@ -10,7 +10,7 @@ import { root } from "../../../support/root.ts";
 import type { Build } from "../members.ts";
 
 /** The release that a run upgrades from. */
-export const previousCommit = "9fe79396";
+export const previousCommit = "f73ec4b8";
 export const languages = ["typescript", "python", "go", "java", "cli"] as const;
 export type Language = (typeof languages)[number];
 export const memoryLimitMiB = 512;
@@ -20,7 +20,8 @@ export interface Installation {
   /** The applications' working directory. */
   readonly directory: string;
   readonly server: Build;
-  readonly commands: Readonly<Record<Language, readonly string[]>>;
+  readonly commands: Readonly<Record<Language | "crowd", readonly string[]>>;
+  readonly hasSchedules: boolean;
 }
 
 /** `release` is a commit, a folder of release files, or undefined for this checkout. */
@@ -42,9 +43,10 @@ export async function install(release: string | undefined, directory: string): P
     "application.go",
     "Application.java",
     "shell.mjs",
+    "crowd.go",
   ]) {
     const source = readFileSync(join(applications, name), "utf8");
-    writeFileSync(join(directory, name), isPrevious ? source.replace(/.* since 0\.5\.0$/gm, "") : source);
+    writeFileSync(join(directory, name), isPrevious ? source.replace(/.* since 0\.6\.0$/gm, "") : source);
   }
   writeFileSync(join(directory, "package.json"), "{}");
   const module = "example.com/holdfast";
@@ -55,23 +57,27 @@ export async function install(release: string | undefined, directory: string): P
   const classPath = `${fileOf(/\d\.jar$/)}:.`;
   await run(directory, "npm", "install", "--offline", "--no-audit", fileOf(/\.tgz$/));
   await run(directory, "python3", "-m", "zipfile", "-e", fileOf(/\.whl$/), ".");
-  await run(directory, "go", "build", "-trimpath", "application.go");
-  if (!isPrevious) await run(directory, "go", "vet", "-trimpath", "application.go");
+  for (const source of ["application.go", "crowd.go"]) {
+    await run(directory, "go", "build", "-trimpath", source);
+    if (!isPrevious) await run(directory, "go", "vet", "-trimpath", source);
+  }
   await run(directory, "javac", "-Xlint:all", "-Werror", "-cp", classPath, "Application.java");
   return {
     directory,
+    hasSchedules: !isPrevious,
     server: {
       program: join(directory, "node_modules/holdfast/bin/holdfast.js"),
       // As under a service manager. Otherwise one snapshot process gets as much CPU time as all nodes together.
       hasOwnSession: true,
       // What Node.js derives from a container's limit.
       nodeOptions: [`--max-old-space-size=${memoryLimitMiB / 2}`],
-      environment: isPrevious ? {} : { HOLDFAST_NODE_MEMORY_BYTES: String(memoryLimitMiB << 20) },
+      environment: { HOLDFAST_NODE_MEMORY_BYTES: String(memoryLimitMiB << 20) },
     },
     commands: {
       typescript: [process.execPath, "application.mjs"],
       python: ["python3", "application.py"],
       go: ["./application"],
+      crowd: ["./crowd"],
       java: [
         "java",
         ...quickStart,

@@ -4,12 +4,12 @@ import { find } from "../../../interop/programs.ts";
 import { onOwnHost } from "./cpu-shares.ts";
 import type { Task, TaskSpec } from "./ledger.ts";
 import type { LedgerFile } from "./ledger-file.ts";
-import { applications, type Installation, type Language } from "./releases.ts";
+import { applications, type Installation, type Language, languages } from "./releases.ts";
 import { credentials, type Site } from "./site.ts";
 import { type Started, within } from "./workspace.ts";
 
 export interface ReplicaOptions {
-  readonly client: Language | "redis" | "zookeeper";
+  readonly client: Language | "crowd" | "redis" | "zookeeper";
   /** An external replica trusts only nginx's CA, so it can follow no redirect. */
   readonly isExternal: boolean;
   /** After the upgrade, no event restarts it. */
@@ -30,6 +30,7 @@ export class Replica {
   readonly options: ReplicaOptions;
   readonly #context: Context;
   #process: (Started & { readonly id: string; readonly tasks: Task[] }) | undefined;
+  #installation: Installation | undefined;
   #starts = 0;
 
   constructor(options: ReplicaOptions, context: Context) {
@@ -38,9 +39,13 @@ export class Replica {
     this.#context = context;
   }
 
-  /** False for Redis and ZooKeeper clients, which take one exclusive lock at a time. */
-  get isNative(): boolean {
-    return this.options.client !== "redis" && this.options.client !== "zookeeper";
+  /** False for the crowd, and for Redis and ZooKeeper clients, which take one exclusive lock at a time. */
+  get isApplication(): boolean {
+    return languages.some((language) => language === this.options.client);
+  }
+
+  get hasSchedules(): boolean {
+    return this.#installation?.hasSchedules === true;
   }
 
   get pid(): number | undefined {
@@ -51,9 +56,12 @@ export class Replica {
     const { site, file, report } = this.#context;
     const id = `${this.name}-${++this.#starts}`;
     const isPrevious = installation === site.previous;
-    const { command, environment, token } = this.#setUp(installation, isPrevious);
+    const { command, environment, token } = this.#setUp(installation);
+    this.#installation = installation;
     file.write({ kind: "started", id, replica: this.name, token, isPrevious });
-    const started = site.workspace.start(this.name, onOwnHost(command), {
+    // The crowd stands for many hosts, so it gets as much CPU time as a node.
+    const hosted = this.options.client === "crowd" ? ["setsid", ...command] : onOwnHost(command);
+    const started = site.workspace.start(this.name, hosted, {
       cwd: installation.directory,
       environment,
       stdout: file.descriptor,
@@ -67,7 +75,7 @@ export class Replica {
     });
   }
 
-  #setUp({ commands }: Installation, isPrevious: boolean) {
+  #setUp({ commands }: Installation) {
     const { site } = this.#context;
     const { client, isExternal } = this.options;
     if (client === "redis" || client === "zookeeper") {
@@ -84,7 +92,9 @@ export class Replica {
         token: client === "redis" ? undefined : client,
       };
     }
-    const hasTokenFunction = !isExternal && !isPrevious && client !== "cli";
+    if (client === "crowd")
+      return { command: commands.crowd, environment: credentials(site, "crowd.token"), token: client };
+    const hasTokenFunction = !isExternal && client !== "cli";
     const environment = {
       HOLDFAST_ENDPOINTS: site.nginxUrl,
       HOLDFAST_CA: site.workspace.path(isExternal ? "public-ca.crt" : "both-ca.crt"),
@@ -101,13 +111,14 @@ export class Replica {
     file.write({ kind: "task", id, instance: this.#process.id, spec });
     const task = present(file.ledger.tasks.get(id), "the task");
     this.#process.tasks.push(task);
-    const { form, name, key = "-", workMs, ending = "succeed" } = spec;
+    const { name, key = "-", workMs, ending = "succeed" } = spec;
+    const form = spec.isScheduled ? "scheduled" : spec.form;
     const maxHoldMs = ending === "hang" ? 2_000 : 600_000;
     this.#process.child.stdin?.write(`${id} ${form} ${name} ${key} ${workMs} ${maxHoldMs} ${ending}\n`);
     await within(Infinity, () => task.result ?? task.instance.exited);
   }
 
-  /** Sends SIGTERM. With `isDrained`, first waits for all tasks but elections, for a client that cannot. */
+  /** Sends SIGTERM. With `isDrained`, first waits for all tasks but elections. */
   async stop({ isDrained }: { readonly isDrained: boolean }): Promise<void> {
     const { file, report } = this.#context;
     if (this.#process === undefined) return;

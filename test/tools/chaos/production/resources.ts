@@ -1,27 +1,35 @@
-/** Samples the memory, threads and descriptors of processes, and checks that they level off. Linux only. */
-import { readdirSync, readFileSync } from "node:fs";
+/** Samples the memory, threads, descriptors and disk use of processes, and checks that they level off. Linux only. */
+import { readdirSync, readFileSync, statSync } from "node:fs";
 import { processTreeOf } from "../../bench/processes.ts";
 
 export interface Usage {
   readonly memoryMiB: number;
   readonly threads: number;
   readonly descriptors: number;
+  readonly diskMiB: number;
 }
 
 export const sampleEveryMs = 1_000;
 
 /** Returns undefined if the process has exited. */
-export function usageOf(pid: number | undefined): Usage | undefined {
+export function usageOf(pid: number | undefined, diskMiB = 0): Usage | undefined {
   try {
     const status = readFileSync(`/proc/${pid}/status`, "utf8");
     const [, kiB, threads] = /VmRSS:\s*(\d+).*Threads:\s*(\d+)/s.exec(status) ?? [];
     const descriptors = readdirSync(`/proc/${pid}/fd`).length;
     return kiB
-      ? { memoryMiB: Math.round(Number(kiB) / 1_024), threads: Number(threads), descriptors }
+      ? { memoryMiB: Math.round(Number(kiB) / 1_024), threads: Number(threads), descriptors, diskMiB }
       : undefined;
   } catch {
     return undefined;
   }
+}
+
+export function folderMiB(path: string): number {
+  const sizes = readdirSync(path, { recursive: true }).map(
+    (name) => statSync(`${path}/${name}`, { throwIfNoEntry: false })?.size ?? 0,
+  );
+  return Math.round(sizes.reduce((sum, size) => sum + size, 0) / 2 ** 20);
 }
 
 /** Includes the process's descendants, such as a node's snapshot process. */
@@ -31,12 +39,18 @@ export function totalMemoryMiB(pid: number | undefined): number {
 
 /**
  * How long a process must run to be judged, and by how much it may grow. Heaps take minutes to warm up, and a
- * node that becomes the leader takes over the clients' connections.
+ * node that becomes the leader takes over the clients' connections. After an outage, each client of the crowd keeps
+ * about two more idle connections. The history takes most of an hour to fill.
  */
 const limits = [
   { field: "memoryMiB", samplesMin: 900, growthMax: (before: number) => 8 + 0.1 * before },
   { field: "threads", samplesMin: 90, growthMax: () => 8 },
-  { field: "descriptors", samplesMin: 90, growthMax: (_: number, isNode: boolean) => (isNode ? 120 : 16) },
+  {
+    field: "descriptors",
+    samplesMin: 90,
+    growthMax: (_: number, hasCrowd: boolean) => (hasCrowd ? 320 : 16),
+  },
+  { field: "diskMiB", samplesMin: 6_000, growthMax: () => 8 },
 ] as const;
 
 /** A leak raises the minimum at the end of a process's life above the maximum of its first half. */
@@ -47,7 +61,7 @@ export function findGrowth(series: ReadonlyMap<string, readonly Usage[]>): reado
       const values = samples.map((sample) => sample[field]);
       const before = Math.max(...values.slice(0, values.length / 2));
       const after = Math.min(...values.slice(-values.length / 8));
-      return after - before > growthMax(before, name.startsWith("node "))
+      return after - before > growthMax(before, /^(node|crowd) /.test(name))
         ? `${name}: ${field} grew from ${before} to ${after}`
         : [];
     }),

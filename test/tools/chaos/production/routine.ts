@@ -28,19 +28,20 @@ export const upgradeNodes: ScheduledEvent = {
   },
 };
 
+/** The other replicas keep the previous release until a deploy. */
 export const upgradeClients: ScheduledEvent = {
   name: "upgrade-clients",
   impact: "none",
   async run({ site, replicas }) {
     const upgrades = replicas
-      .filter(({ isNative }) => isNative)
+      .filter(({ isApplication, options }) => isApplication && options.isLongLived)
       .map(async (replica) => {
-        await replica.stop({ isDrained: true });
+        await replica.stop({ isDrained: false });
         replica.start(site.candidate);
       });
     for (const address of site.bridges.keys()) {
       await deployBridge(site, address, site.candidate);
-      await pause(3_000);
+      await pause(1_000);
     }
     await Promise.all(upgrades);
   },
@@ -55,8 +56,8 @@ export const deploy: ScheduledEvent = {
       .map(async (replica) => {
         await pause(random.between(0, 3_000));
         const stopped = replica.stop({ isDrained: false });
-        // The new process starts while the old one drains.
-        replica.start(site.candidate);
+        // The new process starts while the old one drains. Some deploys are rollbacks.
+        replica.start(random.pick([site.candidate, site.previous]));
         await stopped;
       });
     await Promise.all(deploys);
@@ -66,7 +67,12 @@ export const deploy: ScheduledEvent = {
 export const restartBridge: ScheduledEvent = {
   name: "restart-bridge",
   impact: "none",
-  run: ({ site }) => deployBridge(site, present([...site.bridges.keys()][0], "a bridge"), site.candidate),
+  async run({ site, ledger }) {
+    const address = present([...site.bridges.keys()][0], "a bridge");
+    // A bridge that starts during an outage exits, and its service manager starts it again.
+    while (!(await deployBridge(site, address, site.candidate)))
+      if (!ledger.allows("outages", Date.now())) throw new Error("the bridge did not start; see bridges.log");
+  },
 };
 
 export const reloadNginx: ScheduledEvent = {

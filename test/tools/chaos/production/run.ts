@@ -12,7 +12,7 @@ import type { World } from "./events.ts";
 import { LedgerFile } from "./ledger-file.ts";
 import { install, languages, memoryLimitMiB, previousCommit } from "./releases.ts";
 import { Replica, type ReplicaOptions } from "./replica.ts";
-import { findGrowth, sampleEveryMs, totalMemoryMiB, type Usage, usageOf } from "./resources.ts";
+import { findGrowth, folderMiB, sampleEveryMs, totalMemoryMiB, type Usage, usageOf } from "./resources.ts";
 import { playSchedule } from "./schedule.ts";
 import { startSite } from "./site.ts";
 import { Tenant } from "./tenant.ts";
@@ -23,6 +23,8 @@ export interface ProductionOptions {
   readonly seed: number;
   readonly minutes: number;
   readonly release: string | undefined;
+  /** The names of the events to play after the upgrade. */
+  readonly events: readonly string[];
   readonly workspace: Workspace;
   readonly progress: (text: string) => void;
 }
@@ -34,6 +36,7 @@ export async function runProfile({
   seed,
   minutes,
   release,
+  events,
   workspace,
   progress,
 }: ProductionOptions): Promise<Verdict> {
@@ -62,13 +65,12 @@ export async function runProfile({
   const replicas = planReplicas(seed).map((options) => new Replica(options, { site, file, report }));
   const [workload, tenant] = [new Workload(seed, replicas), new Tenant(site)];
   const world: World = { site, ledger: file.ledger, replicas, workload, tenant, violations };
-  // The previous release does not serve clients that can reach only nginx.
-  for (const replica of replicas) if (!replica.options.isExternal) replica.start(previous);
+  for (const replica of replicas) replica.start(replica.options.client === "crowd" ? candidate : previous);
   workload.start();
   // One connection cannot reach the limit of pending requests.
   void Promise.all([tenant.run(), tenant.run()]);
   const usage = sampleUsage(world);
-  await playSchedule(world, file, minutes * 60_000, (text) => {
+  await playSchedule(world, file, { durationMs: minutes * 60_000, names: events }, (text) => {
     timeline.add("chaos", text);
     progress(text);
   });
@@ -93,7 +95,8 @@ export async function runProfile({
   return {
     "no two conflicting holders": checks.findConflicts(ledger),
     "fencing tokens only rise": checks.findStaleFences(ledger),
-    "no lock is lost to a routine event or one node's fault": checks.findLosses(ledger),
+    "no lock is lost, except in a long outage": checks.findLosses(ledger),
+    "work resumes within seconds of a recovery": checks.findSlowRecoveries(ledger),
     "no recorded job runs again": checks.findRepeatedJobs(ledger),
     "no unfinished job is recorded": checks.findFalseSuccesses(ledger),
     "calls fail only as far as a fault explains": checks.findErrors(ledger),
@@ -101,7 +104,7 @@ export async function runProfile({
     ...reports,
     "each lasting fault fires its alert": violations.missingAlerts,
     "a healthy period fires no alert": violations.falseAlerts,
-    "memory, threads and descriptors level off": growth,
+    "memory, threads, descriptors and disk use level off": growth,
     "nodes stay within their memory limit": usage.peakMiB > memoryLimitMiB ? [`${usage.peakMiB} MiB`] : [],
     "every event completes, and no process crashes": [...exits, ...violations.events],
   };
@@ -118,23 +121,24 @@ function planReplicas(seed: number): readonly ReplicaOptions[] {
         isLongLived: isExternal === keepsExternal,
       }));
     }),
+    { client: "crowd", isExternal: false, isLongLived: true },
     { client: "redis", isExternal: false, isLongLived: true },
     { client: "zookeeper", isExternal: false, isLongLived: true },
   ];
 }
 
 /** The result keeps changing until the run ends. */
-function sampleUsage({ site: { workspace, members, bridges }, replicas }: World) {
+function sampleUsage({ site: { workspace, members, longLived, bridges }, replicas }: World) {
   const usage = { series: new Map<string, Usage[]>(), peakMiB: 0 };
-  const sample = (name: string, pid: number | undefined): void => {
-    const [key, current] = [`${name} (process ${pid})`, usageOf(pid)];
+  const sample = (name: string, pid: number | undefined, diskMiB = 0): void => {
+    const [key, current] = [`${name} (process ${pid})`, usageOf(pid, diskMiB)];
     if (current && !usage.series.get(key)?.push(current)) usage.series.set(key, [current]);
   };
   workspace.every(sampleEveryMs, () => {
     for (const { name, pid } of replicas) sample(name, pid);
     for (const bridge of bridges.values()) sample("bridge", bridge?.child.pid);
     for (const { id, node } of members.all) {
-      sample(`node ${id}`, node.pid);
+      sample(`node ${id}`, node.pid, id === longLived.id ? folderMiB(node.dataPath) : 0);
       usage.peakMiB = Math.max(usage.peakMiB, totalMemoryMiB(node.pid));
     }
   });

@@ -1,15 +1,18 @@
 /**
  * Plays the events. The lanes run concurrently, each repeating its events in a seeded order. All events that take
- * a member out share one lane, so only `quorum-lost` ever affects two members.
+ * a member out share one lane, so only an outage ever affects two members.
  */
 import { createPrng, type Prng } from "../../../../src/base/prng.ts";
 import { pause } from "../../../support/wait.ts";
 import { shuffled } from "../schedule.ts";
 import type { ScheduledEvent, World } from "./events.ts";
 import * as incidents from "./incidents.ts";
+import { resumeMs } from "./ledger.ts";
 import type { LedgerFile } from "./ledger-file.ts";
+import { outages } from "./outages.ts";
 import { alertsSettleMs } from "./prometheus.ts";
 import * as routine from "./routine.ts";
+import * as shortages from "./shortages.ts";
 
 const lanes: readonly { readonly events: readonly ScheduledEvent[]; readonly pauseMs: number }[] = [
   {
@@ -18,7 +21,11 @@ const lanes: readonly { readonly events: readonly ScheduledEvent[]; readonly pau
       ...incidents.lastingNodeFaults,
       routine.replaceMember,
       incidents.flood,
-    ].map(thenReady),
+      shortages.throttledFailover,
+      shortages.memoryFull,
+    ]
+      .map(thenReady)
+      .concat(outages),
     pauseMs: 4_000,
   },
   {
@@ -26,7 +33,13 @@ const lanes: readonly { readonly events: readonly ScheduledEvent[]; readonly pau
     pauseMs: 10_000,
   },
   {
-    events: [routine.backUp, routine.renewCertificates, routine.rotateCa, routine.reloadNginx],
+    events: [
+      routine.backUp,
+      routine.renewCertificates,
+      routine.rotateCa,
+      routine.reloadNginx,
+      shortages.slowDisks,
+    ],
     pauseMs: 8_000,
   },
   {
@@ -39,6 +52,8 @@ const lanes: readonly { readonly events: readonly ScheduledEvent[]; readonly pau
     pauseMs: 20_000,
   },
 ];
+
+export const eventNames = [...new Set(lanes.flatMap(({ events }) => events.map(({ name }) => name)))];
 
 function thenReady(event: ScheduledEvent): ScheduledEvent {
   return {
@@ -70,7 +85,7 @@ const healthy: ScheduledEvent = {
 export async function playSchedule(
   world: World,
   file: LedgerFile,
-  durationMs: number,
+  { durationMs, names }: { readonly durationMs: number; readonly names: readonly string[] },
   progress: (text: string) => void,
 ): Promise<void> {
   const startMs = performance.now();
@@ -86,6 +101,8 @@ export async function playSchedule(
     });
     file.write({ kind: "event-ended", id });
     progress(`${name}, ${Math.round((performance.now() - fromMs) / 1_000)} s${detail ? `: ${detail}` : ""}`);
+    // The lane's next fault would excuse a slow recovery.
+    if (impact === "outages" || impact === "losses") await pause(resumeMs);
   };
 
   await play(routine.backUp);
@@ -96,8 +113,10 @@ export async function playSchedule(
     ),
   );
   await Promise.all([play(routine.upgradeClients), play(routine.backUp)]);
+  await world.workload.startAfterUpgrade();
 
-  const players = lanes.map(({ events, pauseMs }, i) => {
+  const players = lanes.map(({ events: all, pauseMs }, i) => {
+    const events = all.filter(({ name }) => names.includes(name));
     const random = streamOf(`lane ${i}`);
     const queue: ScheduledEvent[] = [];
     let count = 0;

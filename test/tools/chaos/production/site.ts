@@ -8,7 +8,7 @@ import { createPrng } from "../../../../src/base/prng.ts";
 import { documentedConfig } from "../../../conformance/nginx.ts";
 import { find } from "../../../interop/programs.ts";
 import { authority, issued } from "../../../support/certificates.ts";
-import { freePorts } from "../../../support/ports.ts";
+import { freePorts, isListening } from "../../../support/ports.ts";
 import { type DiskCapabilities, probeDisks } from "../disks.ts";
 import { type Member, Members } from "../members.ts";
 import type { Timeline } from "../timeline.ts";
@@ -16,8 +16,9 @@ import { onOwnHost } from "./cpu-shares.ts";
 import { Issuer } from "./issuer.ts";
 import { semaphoreCapacity } from "./ledger.ts";
 import { type FiringAlerts, startPrometheus } from "./prometheus.ts";
+import { canSetQuotas, NodeQuotas } from "./quotas.ts";
 import { type Installation, languages } from "./releases.ts";
-import { environmentWith, type Started, type Workspace } from "./workspace.ts";
+import { environmentWith, type Started, type Workspace, within } from "./workspace.ts";
 
 export interface SiteOptions {
   readonly seed: number;
@@ -32,6 +33,8 @@ export interface Site extends SiteOptions {
   /** After the upgrade, no event restarts this member, so that a leak has time to show. */
   readonly longLived: Member;
   readonly abilities: DiskCapabilities;
+  /** Undefined without the permission to create cgroups. */
+  readonly quotas: NodeQuotas | undefined;
   readonly issuer: Issuer;
   readonly nginx: Started;
   readonly nginxUrl: string;
@@ -49,6 +52,7 @@ export async function startSite(options: SiteOptions): Promise<Site> {
   const random = createPrng(seed, "site");
   const issuer = new Issuer(workspace);
   const abilities = probeDisks();
+  const quotas = canSetQuotas() ? new NodeQuotas(workspace) : undefined;
   const members = await Members.start({
     count: 3,
     timeline,
@@ -57,7 +61,10 @@ export async function startSite(options: SiteOptions): Promise<Site> {
     build: previous.server,
     config: {
       security: { tls: workspace.path("tls"), issuers: [await issuer.start()] },
-      node: { snapshotEveryBytes: 1 << 20 },
+      // The history is full within the first hour, so that disk use must level off.
+      node: { snapshotEveryBytes: 1 << 20, historyBytes: 48 << 20 },
+      // The manual's advice for this memory budget, because the tenants use free-form claim IDs.
+      settings: { rememberedClaims: 50_000 },
     },
   });
   workspace.defer(async () => {
@@ -65,6 +72,7 @@ export async function startSite(options: SiteOptions): Promise<Site> {
       copyFileSync(node.logPath, join(workspace.artifacts, `${id}.log`));
     await members.destroy();
   });
+  for (const member of members.all) quotas?.add(member);
   publishCa(workspace);
   const addresses = members.all.map(({ id }) => members.network.clientAddress(id));
   const admin: Site["admin"] = async (...args) => {
@@ -87,6 +95,8 @@ export async function startSite(options: SiteOptions): Promise<Site> {
     createToken("redis", "acquire:app/"),
     createToken("zookeeper", "acquire:app/", "acquire:zk", "acquire:zk/"),
     createToken("tenant", "acquire:tenant/"),
+    createToken("leaker", "acquire:leak/"),
+    createToken("crowd", "acquire:crowd/"),
     createToken("prometheus", "monitor", "read:app/"),
     createToken("backup", "backup"),
     admin("semaphore", "set", "app/pool", "--capacity", String(semaphoreCapacity)),
@@ -97,6 +107,7 @@ export async function startSite(options: SiteOptions): Promise<Site> {
     members,
     longLived: random.pick(members.all),
     abilities,
+    quotas,
     issuer,
     nginx: startNginx(workspace, front, addresses),
     nginxUrl: `https://${front}`,
@@ -130,16 +141,17 @@ export function publishCa(workspace: Workspace): void {
   workspace.write("both-ca.crt", `${authority.certificate}\n${readFileSync(workspace.path("tls/ca.crt"))}`);
 }
 
-export async function deployBridge(site: Site, address: string, { server }: Installation): Promise<void> {
+/** Returns false if the bridge exits instead of listening. */
+export async function deployBridge(site: Site, address: string, { server }: Installation): Promise<boolean> {
   site.bridges.get(address)?.child.kill("SIGTERM");
   await site.bridges.get(address)?.exit;
   const command = [process.execPath, server.program, "bridge", "zookeeper", address];
-  site.bridges.set(
-    address,
-    site.workspace.start("bridges", onOwnHost(command), {
-      environment: credentials(site, "zookeeper.token"),
-    }),
-  );
+  const environment = credentials(site, "zookeeper.token");
+  const bridge = site.workspace.start("bridges", onOwnHost(command), { environment });
+  site.bridges.set(address, bridge);
+  const { hostname: host, port } = new URL(`tcp://${address}`);
+  await within(60_000, () => bridge.child.exitCode !== null || isListening({ host, port: Number(port) }));
+  return bridge.child.exitCode === null;
 }
 
 /** Uses the manual's configuration, and terminates TLS with a certificate from another CA than the cluster's. */

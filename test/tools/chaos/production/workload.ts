@@ -9,6 +9,8 @@ const locks = ["app/stock", "app/prices", "app/accounts", "app/mail"];
 const jobs = ["app/cron/report", "app/cron/export"];
 /** Fails or stops only when an event says so. */
 export const alertedJob = "app/cron/backup";
+const scheduledJob = "app/cron/sync";
+const crowdSize = 100;
 
 export class Workload {
   /** While false, some runs of the jobs fail or hang. */
@@ -26,29 +28,29 @@ export class Workload {
 
   start(): void {
     for (const replica of this.#replicas) {
-      const { name, isNative, options } = replica;
+      const { name, isApplication, options } = replica;
       const repeat = (stream: string, pauseMs: number, next: (random: Prng) => TaskSpec): void =>
         void this.#repeat(`${name} ${stream}`, pauseMs, (random) => replica.perform(next(random)));
-      if (!isNative) {
-        repeat("locks", 600, (random) => ({ form: "exclusive", name: random.pick(locks), workMs: 50 }));
+      if (options.client === "crowd") continue;
+      if (!isApplication) {
+        repeat("locks", 1_200, (random) => ({ form: "exclusive", name: random.pick(locks), workMs: 50 }));
         continue;
       }
       // The CLI starts a process for each task.
-      if (options.client === "cli") repeat("locks", 6_000, shortTask);
+      if (options.client === "cli") repeat("locks", 12_000, shortTask);
       else
-        void this.#repeat(`${name} locks`, 2_000, (random) =>
+        void this.#repeat(`${name} locks`, 4_000, (random) =>
           Promise.all(
             Array.from({ length: random.pick([1, 1, 2, 8]) }, () => replica.perform(shortTask(random))),
           ),
         );
-      // Held until the shutdown, so that no lost session goes unnoticed.
-      repeat("role", 500, () => ({ form: "elect", name: `app/role/${name}`, workMs: 86_400_000 }));
+      repeat("role", 500, () => role(`app/role/${name}`));
       // Nearly always held, so that every deploy has work to wait for.
       if (!options.isLongLived)
         repeat("shard", 200, (random) => ({
           form: "exclusive",
           name: `app/shard/${name}`,
-          workMs: random.between(3_000, 7_000),
+          workMs: random.between(5_000, 9_000),
         }));
       repeat("election", 500, (random) => ({
         form: "elect",
@@ -57,7 +59,17 @@ export class Workload {
       }));
     }
     for (const name of [...jobs, alertedJob])
-      void this.#repeat(name, 2_000, (random) => this.#runJob(name, random));
+      void this.#repeat(name, 4_000, (random) => this.#runJob(name, random));
+  }
+
+  /** Nodes of the previous release reject schedules, and lose a crowd's locks when they are short of CPU. */
+  async startAfterUpgrade(): Promise<void> {
+    void this.#repeat(scheduledJob, 8_000, (random) => this.#runScheduled(random));
+    for (const crowd of this.#replicas.filter(({ options }) => options.client === "crowd"))
+      for (let i = 0; i < crowdSize; i++) {
+        void this.#repeat(`crowd ${i}`, 500, () => crowd.perform(role(`crowd/${i}`)));
+        await pause(100);
+      }
   }
 
   stop(): void {
@@ -75,11 +87,7 @@ export class Workload {
   /** Starts the same run on three replicas, as cron does on several hosts. */
   async #runJob(name: string, random: Prng): Promise<void> {
     const key = `run-${++this.#keys}`;
-    const hosts = shuffled(
-      this.#replicas.filter(({ isNative, pid }) => isNative && pid),
-      random,
-    ).slice(0, 3);
-    const runs = hosts.map((replica) => {
+    const runs = chooseHosts(this.#replicas, random).map((replica) => {
       const drawn = random.pick(["succeed", "succeed", "succeed", "fail", "hang"] as const);
       const ending = name === alertedJob ? this.alertedJobState : this.isHealthy ? "succeed" : drawn;
       const workMs = ending === "hang" ? 60_000 : random.between(200, 1_500);
@@ -87,6 +95,33 @@ export class Workload {
     });
     await Promise.all(runs);
   }
+
+  /** Starts a job that is due every minute. All starts after its success must be skipped. */
+  async #runScheduled(random: Prng): Promise<void> {
+    const now = new Date();
+    // A slow client must not reach the next key.
+    if (now.getUTCSeconds() > 30) return;
+    const key = now.toISOString().replace(/[\d.]+Z/, "00Z");
+    // A later start must clear the failure before the alert's delay ends.
+    const mayFail = !this.isHealthy && now.getUTCSeconds() < 15;
+    const capable = this.#replicas.filter(({ hasSchedules }) => hasSchedules);
+    const runs = chooseHosts(capable, random).map((replica) => {
+      const ending = mayFail ? random.pick(["succeed", "fail"] as const) : "succeed";
+      const workMs = random.between(500, 4_000);
+      return replica.perform({ form: "once", name: scheduledJob, key, isScheduled: true, workMs, ending });
+    });
+    await Promise.all(runs);
+  }
+}
+
+function chooseHosts(replicas: readonly Replica[], random: Prng): readonly Replica[] {
+  const running = replicas.filter(({ isApplication, pid }) => isApplication && pid);
+  return shuffled(running, random).slice(0, 3);
+}
+
+/** Held until the shutdown, so that no lost session goes unnoticed. */
+function role(name: string): TaskSpec {
+  return { form: "elect", name, workMs: 86_400_000, isRole: true };
 }
 
 function shortTask(random: Prng): TaskSpec {

@@ -7,6 +7,7 @@ import com.example.holdfast.HoldfastException;
 import com.example.holdfast.LockLostException;
 import com.example.holdfast.LockRequest;
 import com.example.holdfast.Resource;
+import com.example.holdfast.Schedule; // since 0.6.0
 import java.io.BufferedReader;
 import java.io.IOException;
 import java.io.InputStreamReader;
@@ -14,6 +15,7 @@ import java.io.UncheckedIOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.time.ZoneId;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.Phaser;
 import java.util.concurrent.TimeUnit;
@@ -44,7 +46,7 @@ final class Application {
 
   public static void main(String[] args) throws InterruptedException {
     Runtime.getRuntime().addShutdownHook(new Thread(() -> {
-      CLIENT.shutdown(); // since 0.5.0
+      CLIENT.shutdown();
       CLIENT.close();
       RUNNING.arriveAndAwaitAdvance();
     }));
@@ -101,9 +103,10 @@ final class Application {
         LockRequest.of(form.equals("permit") ? Resource.permits(name, 1) : lock).waitAtMost(Duration.ofSeconds(5));
     if (form.equals("elect")) {
       CLIENT.elect(name, id, this::work);
+    } else if (form.equals("scheduled")) {
+      CLIENT.onceScheduled(request, Schedule.of("* * * * *", ZoneId.of("UTC")), this::work); // since 0.6.0
     } else if (form.equals("once")) {
-      request = request.overdueAfter(Duration.ofSeconds(25)); // since 0.5.0
-      CLIENT.once(request.maxHold(Duration.ofMillis(maxHoldMs)), key, this::work);
+      CLIENT.once(request.overdueAfter(Duration.ofSeconds(25)).maxHold(Duration.ofMillis(maxHoldMs)), key, this::work);
     } else {
       try (Hold hold = CLIENT.acquire(request)) {
         work(hold);

@@ -51,15 +51,18 @@ func (t task) work(ctx context.Context, lock *holdfast.Lock) error {
 }
 
 func (t task) perform(ctx context.Context) error {
-	var options []holdfast.LockOption
-	options = append(options, holdfast.MaxWait(5*time.Second)) // since 0.5.0
+	options := []holdfast.LockOption{holdfast.MaxWait(5 * time.Second)}
 	switch t.form {
 	case "elect":
 		return client.Elect(ctx, t.name, t.id, t.work)
 	case "once":
 		options = append(options, holdfast.MaxHold(t.maxHoldMs*time.Millisecond))
-		options = append(options, holdfast.OverdueAfter(25*time.Second)) // since 0.5.0
+		options = append(options, holdfast.OverdueAfter(25*time.Second))
 		_, err := client.Once(ctx, t.name, t.key, t.work, options...)
+		return err
+	case "scheduled":
+		var err error
+		_, err = client.OnceScheduled(ctx, t.name, holdfast.Schedule{Expression: "* * * * *", TimeZone: "UTC"}, t.work, options...) // since 0.6.0
 		return err
 	case "shared":
 		options = append(options, holdfast.Shared())
@@ -124,7 +127,7 @@ func main() {
 		}
 	}()
 	<-stopping
-	log.Print("shutdown: ", client.Shutdown(context.Background())) // since 0.5.0
+	log.Print("shutdown: ", client.Shutdown(context.Background()))
 	log.Print("close: ", client.Close())
 	running.Lock()
 }

@@ -26,10 +26,10 @@ function perform([id, form, name, key, workMs, maxHoldMs, ending]) {
   }
   if (form === "elect") return client.elect(name, work);
   if (form === "permit") return client.semaphore(name).withPermits({ capacity: 2, waitMs }, work);
+  if (form === "scheduled")
+    return client.once(name, { schedule: "* * * * *", timeZone: "UTC" }, { waitMs }, work);
   if (form !== "once") return client.withLock(name, { mode: form, waitMs }, work);
-  const options = { waitMs, maxHoldMs: Number(maxHoldMs) };
-  options.overdueAfterMs = 25_000; // since 0.5.0
-  return client.once(name, key, options, work);
+  return client.once(name, key, { waitMs, maxHoldMs: Number(maxHoldMs), overdueAfterMs: 25_000 }, work);
 }
 
 function resultOf(error) {
@@ -42,6 +42,6 @@ createInterface({ input: process.stdin }).on("line", async (line) => {
 });
 process.once("SIGTERM", async () => {
   process.stdin.destroy();
-  await client.shutdown(); // since 0.5.0
+  await client.shutdown();
   await client.close();
 });

@@ -8,6 +8,7 @@ import threading
 import time
 from pathlib import Path
 
+import holdfast
 from holdfast import Holdfast, HoldfastError
 
 source = os.environ.get("TOKEN_SOURCE")
@@ -54,9 +55,9 @@ def perform(line):
         if form == "elect":
             client.elect(name, work)
         elif form == "once":
-            options = {"wait": 5, "max_hold": int(max_hold_ms) / 1000}
-            options["overdue_after"] = 25  # since 0.5.0
-            client.once(name, key, work, **options)
+            client.once(name, key, work, wait=5, max_hold=int(max_hold_ms) / 1000, overdue_after=25)
+        elif form == "scheduled":
+            client.once(name, holdfast.Schedule("* * * * *", "UTC"), work, wait=5)
         elif form == "permit":
             with client.permits(name, wait=5) as hold:
                 work(hold)
@@ -69,7 +70,7 @@ def perform(line):
 
 
 def stop(*_):
-    client.shutdown()  # since 0.5.0
+    client.shutdown()
     client.close()
     sys.exit()
 

@@ -27,7 +27,8 @@ createInterface({ input: process.stdin }).on("line", (line) => {
   if (form === "shared") args.push("--shared");
   if (form === "permit") args.push("--permits", "1");
   if (form === "once") args.push("--once", key, "--max-hold", `${maxHoldMs}ms`);
-  if (form === "once") args.push("--overdue-after", "25s", "--leftovers", "terminate"); // since 0.5.0
+  if (form === "once") args.push("--overdue-after", "25s", "--leftovers", "terminate");
+  if (form === "scheduled") args.push("--schedule", "* * * * *", "--time-zone", "UTC", "--ttl", "15s");
   args.push("--", "sh", "-c", script, "sh", id, String(workMs / 1_000), ending);
   const child = spawn("node_modules/.bin/holdfast", args, { stdio: ["ignore", "inherit", "pipe"] });
   if (form === "elect") campaigns.add(child);

@@ -1,0 +1,60 @@
+/** Events in which all nodes are short of CPU time, disk speed or memory. None may cost a lock. */
+import { rmSync, writeFileSync } from "node:fs";
+import { pause } from "../../../support/wait.ts";
+import { sharedDiskDelayPath } from "../members.ts";
+import type { ScheduledEvent } from "./events.ts";
+import { briefFault, killAll, untilAlert } from "./incidents.ts";
+import { ttlMs } from "./ledger.ts";
+import { checkReady } from "./routine.ts";
+import { leak } from "./tenant.ts";
+
+export const throttledFailover: ScheduledEvent = {
+  name: "throttled-failover",
+  impact: "timeouts",
+  async run({ site: { members, longLived, quotas, admin } }) {
+    if ((await members.leader()) === longLived) await admin("cluster", "transfer-leadership");
+    const unthrottle = quotas?.throttle();
+    try {
+      await pause(3_000);
+      const leader = await members.leader();
+      if (leader === longLived) return "no failover, because the long-lived member leads";
+      await pause(ttlMs).then(await killAll([leader]));
+      return leader.id;
+    } finally {
+      unthrottle?.();
+    }
+  },
+};
+
+export const slowDisks: ScheduledEvent = {
+  name: "slow-disks",
+  impact: "none",
+  async run({ site }, random) {
+    const [path, delayMs] = [sharedDiskDelayPath(site.members.directory), random.between(10, 50)];
+    writeFileSync(path, String(delayMs));
+    await pause(random.between(ttlMs, 2 * ttlMs));
+    rmSync(path);
+    return `${delayMs} ms per write`;
+  },
+};
+
+/** One access token takes all the memory that it can get. A node fails before the operator applies the manual's remedy. */
+export const memoryFull: ScheduledEvent = {
+  name: "memory-full",
+  impact: "timeouts",
+  async run(world, random) {
+    const { site } = world;
+    let claims = 0;
+    try {
+      await untilAlert(world, ["HoldfastMemoryFills"], async () => {
+        claims = await leak(site);
+        return () => {};
+      });
+      await briefFault("kill").run(world, random);
+      await checkReady(site);
+      return `${claims} leaked locks`;
+    } finally {
+      await site.admin("session", "kill", "--of-token", "leaker", "--reason", "leak", "--holder-is-gone");
+    }
+  },
+};
