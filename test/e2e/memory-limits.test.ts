@@ -34,7 +34,9 @@ it("a node whose memory budget is full accepts work again with more memory", asy
   expect(node.stderr).toContain("memory source=node.memoryBytes the state uses 0 MiB of 5.33 MiB");
   expect(node.stderr).toContain("snapshots may not fit into 64 MiB");
   expect(await fill(() => session.acquire(250))).toBe("claims");
-  expect(await cli("cluster status")).toMatch(/of 5.33 MiB \(100%\).*up, memory-full/s);
+  expect(await cli("cluster status")).toMatch(
+    /of 5.33 MiB \(100%\).*sessions 2 KiB.*64 MiB for the whole node.*up, memory-full/s,
+  );
 
   await node.stop();
   node.start(withMemory(512));
@@ -67,7 +69,7 @@ it("a node that is full of metadata accepts more once the session that holds it 
   const status = await cli("cluster status");
   const [, length, max] = /(\d+) of (\d+) characters/.exec(status) ?? [];
   expect(Number(length) / Number(max)).toBeCloseTo(1);
-  expect(status).toMatch(/limited by heap.*memory-full/s);
+  expect(status).toMatch(/heap limit.*memory-full/s);
 
   await cli(`session kill ${session.sessionRef} --reason leak --holder-is-gone`);
 

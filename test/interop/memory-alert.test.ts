@@ -43,7 +43,7 @@ it.skipIf(prometheus === undefined)(
     expect(await query("topk(1, holdfast_state_consumer_bytes)")).toMatchObject([
       { metric: { consumer: "ci" } },
     ]);
-    expect(await secured.admin("cluster", "status")).toMatch(/largest\W+ci 4\.\d+ MiB/);
+    expect(await secured.admin("cluster", "status")).toMatch(/by token\W+ci 4\.\d+ MiB/);
 
     await secured.admin("session", "kill", "--of-token", "ci", "--reason", "leak", "--holder-is-gone");
 

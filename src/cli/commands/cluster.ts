@@ -95,18 +95,32 @@ function formatNoteUsage({ notes, noteBytes, noteBytesMax }: ClusterView["counts
   return `${notes}, ${noteBytes}${noteBytesMax === undefined ? "" : ` of ${noteBytesMax}`} bytes`;
 }
 
-function memoryFields(memory: NonNullable<ClusterView["memory"]>): Readonly<Record<string, string>> {
+type MemoryView = NonNullable<ClusterView["memory"]>;
+
+const budgetOrigins: Readonly<Record<MemoryView["source"], string>> = {
+  "node.memoryBytes": "set by node.memoryBytes",
+  cgroup: "set by its cgroup's limit",
+  host: "which is all of the host's memory",
+  heap: "but the Node.js heap limit reduces the state's share",
+};
+
+function memoryFields(memory: MemoryView): Readonly<Record<string, string>> {
   const { usedBytes, usedBytesMax, totalBytes, source, kinds, consumers } = memory;
-  const [used, max, total] = [usedBytes, usedBytesMax, totalBytes].map(formatMebibytes);
+  const [used, max, total] = [usedBytes, usedBytesMax, totalBytes].map(formatSize);
   const list = (sizes: readonly (readonly [string, number])[]): string =>
-    sizes.map(([name, bytes]) => `${name} ${formatMebibytes(bytes)}`).join(", ") || "none";
+    sizes.map(([name, bytes]) => `${name} ${formatSize(bytes)}`).join(", ") || "none";
   return {
-    memory: `${used} of ${max} (${Math.floor((100 * usedBytes) / usedBytesMax)}%); node ${total}; limited by ${source}`,
-    records: list(Object.entries(kinds).filter(([, bytes]) => bytes > 0)),
-    largest: list(consumers.map(({ name, bytes }) => [name, bytes])),
-    metadata: `${memory.textLength} of ${memory.textLengthMax} characters`,
-    ended: `${memory.rememberedClaims} claims remembered`,
+    memory: `the state uses ${used} of ${max} (${Math.floor((100 * usedBytes) / usedBytesMax)}%)`,
+    "by kind": list(Object.entries(kinds).filter(([, bytes]) => bytes > 0)),
+    "by token": list(consumers.map(({ name, bytes }) => [name, bytes])),
+    budget: `${total} for the whole node, ${budgetOrigins[source]}`,
+    metadata: `${memory.textLength} of ${memory.textLengthMax} characters in labels, owners and metadata`,
+    ended: `${memory.rememberedClaims} claims remembered to recognize retries`,
   };
+}
+
+function formatSize(bytes: number): string {
+  return bytes < 2 ** 20 ? `${Math.ceil(bytes / 1_024)} KiB` : formatMebibytes(bytes);
 }
 
 const countsTimeoutMs = 1_000;
