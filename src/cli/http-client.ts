@@ -115,7 +115,8 @@ function unavailable(error: NoResponse): CliError {
   if (failure.code === "two-clusters" || failure.code === "wrong-cluster") return failed(failure.code);
   if (kind === "foreign")
     return failed("not-holdfast", "Pass a node's `http` address with --endpoint or HOLDFAST_ENDPOINTS.");
-  if (failure.code === "tls-required") return failed(failure.code);
+  // These messages include their own remedy.
+  if (failure.code === "tls-required" || failure.code === "overloaded") return failed(failure.code);
   if (kind === "responded") {
     // A node that has not joined yet explains in its own message what it is waiting for.
     const remedy =

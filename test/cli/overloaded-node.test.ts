@@ -35,3 +35,10 @@ it("session kill succeeds even if its urgent lookup fails", async () => {
 
   expect([result.code, lookups[0]]).toEqual([0, true]);
 });
+
+it("a rejected command reports the overload, and does not suspect the quorum", async () => {
+  const { code, stderr } = await runAgainst(["revoke", "jobs"], () => overloaded);
+
+  expect([code, stderr]).toEqual([69, expect.stringContaining(overloaded.body.detail)]);
+  expect(stderr).not.toContain("quorum");
+});
