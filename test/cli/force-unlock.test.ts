@@ -144,6 +144,30 @@ describe("revoke --holder-is-gone", () => {
   });
 });
 
+describe("revoke", () => {
+  it("finds a holder by --claim beyond those that the lock lists, but not under another name", async () => {
+    const claim = { lock: "crowded", mode: "shared" };
+    await Promise.all(Array.from({ length: 100 }, () => hold(claim)));
+    const { claimId } = await hold(claim);
+
+    expect(await vouch("another", "--claim", claimId)).toMatchObject({ code: 1 });
+    expect(await vouch("crowded", "--claim", claimId)).toMatchObject({ code: 0 });
+
+    expect((await send("GET", `claims/${claimId}`)).body).toMatchObject({ reason: "revoked" });
+  });
+
+  it("says how to free a Redis key", async () => {
+    const holders = [{ claimId: "key:7", sessionRef: "_keys", label: "redis", fence: 7 }];
+    const node = await createStub(() => ({ status: 200, body: { lock: "a", holders } }));
+    onTestFinished(() => node.close());
+
+    expect(await vouch("a", "--endpoint", node.origin)).toMatchObject({
+      code: 64,
+      stderr: expect.stringContaining("del KEY"),
+    });
+  });
+});
+
 describe("over HTTP", () => {
   it("ending a hand-back needs the operate role for every resource of the hold", async () => {
     const grants = [{ role: "operate", names: "app/" }];

@@ -6,6 +6,7 @@
 
 import { encodeLockName } from "../../api/names.ts";
 import type {
+  ClaimView,
   EndedHandBackView,
   HandBackView,
   HeldClaimView,
@@ -33,7 +34,7 @@ export interface RevokeOptions {
 }
 
 type ResourceView = LockView | SemaphoreView;
-type Holder = ResourceView["holders"][number];
+type Holder = Pick<ResourceView["holders"][number], "claimId" | "fence" | "sessionRef" | "label" | "token">;
 
 interface Revocation extends Online<RevokeOptions> {
   readonly client: HttpClient;
@@ -59,10 +60,9 @@ export async function revoke(invocation: Online<RevokeOptions>): Promise<void> {
   const handBacks = holderIsGone ? (resource.handBacks ?? []).filter(isChosen) : [];
   if (holders.length + handBacks.length > 1) throw ambiguityFailure(name, holders, handBacks);
   if (holders[0] !== undefined) return revokeHold(revocation, holders[0]);
+  if (claimId && handBacks.length === 0) return revokeUnlisted(revocation, claimId);
   // The view lists only the first hand-backs.
-  const chosen = holderIsGone
-    ? (handBacks[0]?.fence ?? fence ?? (await fetchHandBackFence(revocation, claimId)))
-    : undefined;
+  const chosen = holderIsGone ? (handBacks[0]?.fence ?? fence) : undefined;
   if (chosen === undefined) throw notHeldFailure(revocation);
   return endHandBack(revocation, chosen);
 }
@@ -74,23 +74,32 @@ async function fetchResource(client: HttpClient, name: string): Promise<Resource
   return mustSucceed<SemaphoreView>(asSemaphore).body;
 }
 
-/** A hand-back that was loaded from a snapshot may not name its claim, but the claim knows its fencing token. */
-async function fetchHandBackFence(
-  { client, resource }: Revocation,
-  claimId: string | undefined,
-): Promise<number | undefined> {
-  const unnamed = resource.handBacks?.filter((one) => one.claimId === undefined) ?? [];
-  if (claimId === undefined || unnamed.length === 0) return undefined;
+/**
+ * Looks up a claim that the view does not name. The view lists only the first holders, and a hand-back that was
+ * loaded from a snapshot may lack its claim's ID.
+ */
+async function revokeUnlisted(revocation: Revocation, claimId: string): Promise<void> {
+  const { client, resource, options } = revocation;
   const path = `/v1/claims/${encodeURIComponent(claimId)}`;
   const response = await client.request({ method: "GET", path, isUrgent: true });
-  if (response.status === 404) return undefined;
-  const { fence } = mustSucceed<{ readonly fence?: number }>(response).body;
-  return unnamed.some((one) => one.fence === fence) ? fence : undefined;
+  if (response.status === 404) throw notHeldFailure(revocation);
+  const claim = mustSucceed<ClaimView>(response).body;
+  if (claim.state === "held" && claim.resources.some((one) => nameOf(one) === nameOf(resource)))
+    return revokeHold(revocation, { ...claim, claimId, label: "" });
+  const handBack = resource.handBacks?.find(({ fence }) => claim.state === "ended" && fence === claim.fence);
+  if (handBack === undefined || options.holderIsGone !== true) throw notHeldFailure(revocation);
+  return endHandBack(revocation, handBack.fence);
+}
+
+function nameOf(resource: { readonly lock: string } | { readonly semaphore: string }): string {
+  return "lock" in resource ? resource.lock : resource.semaphore;
 }
 
 async function revokeHold({ client, name, options, output }: Revocation, holder: Holder): Promise<void> {
   const { reason, in: inMs = 0, holderIsGone } = options;
-  const { claimId, fence } = holder;
+  const { fence } = holder;
+  // Rejects the holder of a Redis key, with the command that deletes the key.
+  const claimId = claimIdOf(holder.claimId);
   const body = { reason, inMs, holderIsGone };
   const request = { method: "POST", path: `/v1/claims/${encodeURIComponent(claimId)}:revoke`, body } as const;
   const response = mustSucceed<HeldClaimView>(
