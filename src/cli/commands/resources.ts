@@ -7,7 +7,7 @@ import { encodeLockName } from "../../api/names.ts";
 import type { ChangesView, CheckView, ListView, LockView, SemaphoreView } from "../../api/types.ts";
 import { printable } from "../../base/printable.ts";
 import { orderedChanges } from "../../clients/typescript/protocol/index.ts";
-import { viewOf } from "../../clients/typescript/values/index.ts";
+import { problemOf, viewOf } from "../../clients/typescript/values/index.ts";
 import { explainJob } from "../../server/frontend/page/explain-job.ts";
 import { mustSucceed } from "../api-failure.ts";
 import type { Online } from "../declare.ts";
@@ -34,6 +34,18 @@ export function lockPath(operand: string | undefined): string {
 
 export function semaphorePath(operand: string | undefined): string {
   return `/v1/semaphores/${encodeLockName(lockNameOf(operand))}`;
+}
+
+/** Reads a name that may be a lock or a semaphore. */
+export async function fetchResource(
+  client: HttpClient,
+  name: string,
+  { isUrgent = false } = {},
+): Promise<LockView | SemaphoreView> {
+  const asLock = await client.request({ method: "GET", path: lockPath(name), isUrgent });
+  if (problemOf(asLock).code !== "kind-mismatch") return mustSucceed<LockView>(asLock).body;
+  const asSemaphore = await client.request({ method: "GET", path: semaphorePath(name), isUrgent });
+  return mustSucceed<SemaphoreView>(asSemaphore).body;
 }
 
 /** Returns 0 if an acquire would succeed right now, and 75 otherwise. */

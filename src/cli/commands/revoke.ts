@@ -15,7 +15,6 @@ import type {
 } from "../../api/types.ts";
 import { printable } from "../../base/printable.ts";
 import { olderLeader, sendWithFallback } from "../../clients/typescript/protocol/index.ts";
-import { problemOf } from "../../clients/typescript/values/index.ts";
 import { mustSucceed } from "../api-failure.ts";
 import type { Online } from "../declare.ts";
 import { CliError, exitCodes, usageError } from "../exit-codes.ts";
@@ -23,7 +22,7 @@ import { forceUnlockCommand } from "../force-unlock.ts";
 import { connect, type HttpClient } from "../http-client.ts";
 import { age, formatClient } from "../messages.ts";
 import { claimIdOf, lockNameOf } from "../operands.ts";
-import { lockPath, semaphorePath } from "./resources.ts";
+import { fetchResource } from "./resources.ts";
 
 export interface RevokeOptions {
   readonly reason: string;
@@ -52,7 +51,7 @@ export async function revoke(invocation: Online<RevokeOptions>): Promise<void> {
   if (claimId !== undefined && fence !== undefined)
     throw usageError("pass either --claim or --fence, not both");
   const client = connect(options);
-  const resource = await fetchResource(client, name);
+  const resource = await fetchResource(client, name, { isUrgent: true });
   const revocation = { ...invocation, client, name, resource };
   const isChosen = (one: Holder | HandBackView): boolean =>
     (claimId === undefined || one.claimId === claimId) && (fence === undefined || one.fence === fence);
@@ -65,13 +64,6 @@ export async function revoke(invocation: Online<RevokeOptions>): Promise<void> {
   const chosen = holderIsGone ? (handBacks[0]?.fence ?? fence) : undefined;
   if (chosen === undefined) throw notHeldFailure(revocation);
   return endHandBack(revocation, chosen);
-}
-
-async function fetchResource(client: HttpClient, name: string): Promise<ResourceView> {
-  const asLock = await client.request({ method: "GET", path: lockPath(name), isUrgent: true });
-  if (problemOf(asLock).code !== "kind-mismatch") return mustSucceed<LockView>(asLock).body;
-  const asSemaphore = await client.request({ method: "GET", path: semaphorePath(name), isUrgent: true });
-  return mustSucceed<SemaphoreView>(asSemaphore).body;
 }
 
 /**

@@ -1,8 +1,6 @@
 /** `holdfast why`: explains one name, or lists what needs attention. */
 
-import type { LockView, SemaphoreView } from "../../api/types.ts";
 import { printable } from "../../base/printable.ts";
-import { problemOf } from "../../clients/typescript/values/index.ts";
 import { attentionOf, explainName } from "../../server/frontend/page/explain.ts";
 import type { Explanation, ExplanationClock } from "../../server/frontend/page/explanation.ts";
 import { loadAttentionFacts, type ReadView } from "../../server/frontend/page/load-facts.ts";
@@ -15,7 +13,7 @@ import { paint } from "../output.ts";
 import { formatTime } from "../times.ts";
 import { fetchLeaderView } from "./cluster.ts";
 import { fetchJob } from "./jobs.ts";
-import { lockPath, semaphorePath } from "./resources.ts";
+import { fetchResource } from "./resources.ts";
 
 export async function why({ operands: [name], options, output }: Online): Promise<void> {
   const client = connect(options);
@@ -38,14 +36,8 @@ export async function why({ operands: [name], options, output }: Online): Promis
 }
 
 async function explain(client: HttpClient, name: string): Promise<Explanation> {
-  const response = await client.request({ method: "GET", path: lockPath(name) });
-  if (problemOf(response).code === "kind-mismatch") {
-    const { body: item } = mustSucceed<SemaphoreView>(
-      await client.request({ method: "GET", path: semaphorePath(name) }),
-    );
-    return explainName({ item }, clockAt(undefined));
-  }
-  const { body: item } = mustSucceed<LockView>(response);
+  const item = await fetchResource(client, name);
+  if ("semaphore" in item) return explainName({ item }, clockAt(undefined));
   const { job, at } = await fetchJob(client, item.lock);
   return explainName({ item, job }, clockAt(at));
 }

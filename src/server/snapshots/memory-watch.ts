@@ -3,6 +3,7 @@
  * limit would not do: it covers neither buffers nor the node, and is fixed before the node's size is known.
  */
 import { readFileSync, writeSync } from "node:fs";
+import { formatMebibytes } from "../../base/mebibytes.ts";
 
 export interface MemoryLimit {
   /** For both processes together. */
@@ -20,7 +21,7 @@ export function watchMemory({ totalBytes, nodePid, nodeBytes }: MemoryLimit): vo
   setInterval(() => {
     const ownBytes = anonymousBytesOf(process.pid) ?? process.memoryUsage.rss();
     if (ownBytes + (anonymousBytesOf(nodePid) ?? nodeBytes) <= usableShare * totalBytes) return;
-    const budget = `${Math.round(totalBytes / 2 ** 20)} MiB`;
+    const budget = formatMebibytes(totalBytes);
     writeSync(2, `the snapshot does not fit into the memory budget of ${budget}: give the node more memory`);
     process.exit(1);
   }, intervalMs).unref();
