@@ -147,7 +147,7 @@ describe("revoke --holder-is-gone", () => {
 describe("revoke", () => {
   it("finds a holder by --claim beyond those that the lock lists, but not under another name", async () => {
     const claim = { lock: "crowded", mode: "shared" };
-    await Promise.all(Array.from({ length: 100 }, () => hold(claim)));
+    for (let i = 0; i < 100; i++) await hold(claim);
     const { claimId } = await hold(claim);
 
     expect(await vouch("another", "--claim", claimId)).toMatchObject({ code: 1 });

@@ -72,8 +72,8 @@ export async function revoke(invocation: Online<RevokeOptions>): Promise<void> {
  */
 async function revokeUnlisted(revocation: Revocation, claimId: string): Promise<void> {
   const { client, resource, options } = revocation;
-  const path = `/v1/claims/${encodeURIComponent(claimId)}`;
-  const response = await client.request({ method: "GET", path, isUrgent: true });
+  const path = `/v1/claims/${encodeURIComponent(claimId)}?pollMs=0`;
+  const response = await client.request({ method: "GET", path });
   if (response.status === 404) throw notHeldFailure(revocation);
   const claim = mustSucceed<ClaimView>(response).body;
   if (claim.state === "held" && claim.resources.some((one) => nameOf(one) === nameOf(resource)))
