@@ -28,11 +28,11 @@ import { columns, properties, type TableRow, table } from "../output.ts";
 import { formatTime } from "../times.ts";
 import { fetchJob } from "./jobs.ts";
 
-export function lockPath(operand: string | undefined): string {
+function lockPath(operand: string | undefined): string {
   return `/v1/locks/${encodeLockName(lockNameOf(operand))}`;
 }
 
-export function semaphorePath(operand: string | undefined): string {
+function semaphorePath(operand: string | undefined): string {
   return `/v1/semaphores/${encodeLockName(lockNameOf(operand))}`;
 }
 
