@@ -5,6 +5,7 @@
  */
 import { randomUUID } from "node:crypto";
 import { InvariantError, unreachable } from "../../base/assert.ts";
+import { errorMessageOf } from "../../base/error-message.ts";
 import { sleep } from "../../clients/typescript/transport/index.ts";
 import { Draft, NeedsNextCommit } from "./draft.ts";
 import { headPath, sessionOfPath } from "./paths.ts";
@@ -187,7 +188,8 @@ export class Committer {
     } finally {
       stop();
     }
-    throw new Error("the outcome of a write is unknown", { cause: failure });
+    const why = failure === undefined ? "it kept conflicting with another bridge" : errorMessageOf(failure);
+    throw new Error(`the cluster did not confirm a write (${why})`, { cause: failure });
   }
 }
 
