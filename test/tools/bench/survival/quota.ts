@@ -21,6 +21,12 @@ export class Quota {
     writeFileSync(join(this.#group, "cgroup.procs"), String(pid));
   }
 
+  /** Sets the group's share of a saturated host, as a multiple of the default. */
+  setWeight(factor: number): void {
+    const [file, unit] = this.#isV1 ? ["cpu.shares", 1_024] : ["cpu.weight", 100];
+    writeFileSync(join(this.#group, file), String(factor * unit));
+  }
+
   lift(): void {
     this.#setLimit(this.#isV1 ? "-1" : "max");
   }

@@ -1,5 +1,5 @@
 /** Compares what the cluster reports with the ledger. Each function is pure, and returns its violations. */
-import type { HistoryStatsView, HistoryView, JobView } from "../../../../src/api/types.ts";
+import type { HistoryStatsView, HistoryView, JobsView } from "../../../../src/api/types.ts";
 import { type Hold, isOfCrowd, type Ledger, type Task } from "./ledger.ts";
 
 /** The share of holds that reported gaps may hide. */
@@ -87,7 +87,7 @@ export function compareStatistics(ledger: Ledger, { items, gaps }: HistoryStatsV
 }
 
 /** Compares each job's most recent runs, back to the last call with an uncertain outcome. */
-export function compareJobs(ledger: Ledger, jobs: readonly JobView[]): readonly string[] {
+export function compareJobs(ledger: Ledger, { items: jobs, at }: JobsView): readonly string[] {
   const all = [...ledger.tasks.values()].filter(({ form }) => form === "once");
   return [...new Set(all.map(({ name }) => name))].flatMap((name) => {
     const uncertain = all.filter((task) => task.name === name && mayHaveUnseenGrant(task, ledger));
@@ -105,9 +105,12 @@ export function compareJobs(ledger: Ledger, jobs: readonly JobView[]): readonly 
     // A scheduled job may not have been due in the last healthy period.
     if (expected.length === 0 && job?.schedule === undefined) return `${name} has no run to compare`;
     const failures = expected.indexOf("succeeded");
+    // The applications' shutdown can outlast a job's deadline.
+    const isOverdue = Date.parse(job?.overdueAt ?? "") <= Date.parse(at);
+    const state = isOverdue ? "overdue" : failures > 0 ? "failing" : "ok";
     const isEqual =
       expected.every((outcome, i) => job?.runs[i]?.outcome === outcome) &&
-      (failures < 0 || (job?.failures === failures && job.state === (failures > 0 ? "failing" : "ok")));
+      (failures < 0 || (job?.failures === failures && job.state === state));
     return isEqual
       ? []
       : `${name} ran as ${expected.join(", ")}, newest first, but has ${JSON.stringify(job)}`;

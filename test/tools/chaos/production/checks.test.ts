@@ -126,10 +126,16 @@ describe("the comparisons with the ledger", () => {
   it("find a job with other runs or another state", () => {
     const runs = [{ outcome: "failed" }, { outcome: "succeeded" }];
     const compare = (job: object) =>
-      compareJobs(ledger, [{ name: "a", state: "failing", failures: 1, runs, ...job }] as never);
+      compareJobs(ledger, { items: [{ name: "a", state: "failing", failures: 1, runs, ...job }] } as never);
 
     expect(compare({})).toEqual([]);
-    for (const job of [{ name: "b" }, { state: "ok" }, { failures: 2 }, { runs: runs.slice(1) }])
+    for (const job of [
+      { name: "b" },
+      { state: "ok" },
+      { state: "overdue" },
+      { failures: 2 },
+      { runs: runs.slice(1) },
+    ])
       expect(compare(job)).toHaveLength(1);
   });
 });

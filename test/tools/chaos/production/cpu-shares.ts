@@ -5,7 +5,7 @@
  */
 
 /**
- * Returns a command that runs with a third of a node's share. A process that starts then delays neither the nodes
+ * Returns a command that runs with a third of the usual share. A process that starts then delays neither the nodes
  * nor the applications on other hosts for long. `nice` does the same where there are no autogroups.
  */
 export function onOwnHost(command: readonly string[]): readonly string[] {

@@ -37,6 +37,8 @@ export class NodeQuotas {
   /** Also covers the member's later processes. */
   add({ node }: Member): void {
     const quota = new Quota();
+    // Otherwise the applications would leave a node far less than its quota.
+    quota.setWeight(2);
     this.#quotas.push(quota);
     let applied = "";
     this.#workspace.every(100, () => {

@@ -59,7 +59,7 @@ export class Replica {
     const { command, environment, token } = this.#setUp(installation);
     this.#installation = installation;
     file.write({ kind: "started", id, replica: this.name, token, isPrevious });
-    // The crowd stands for many hosts, so it gets as much CPU time as a node.
+    // The crowd stands for many hosts, so it gets a whole share.
     const hosted = this.options.client === "crowd" ? ["setsid", ...command] : onOwnHost(command);
     const started = site.workspace.start(this.name, hosted, {
       cwd: installation.directory,

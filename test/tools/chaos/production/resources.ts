@@ -48,7 +48,7 @@ const limits = [
   {
     field: "descriptors",
     samplesMin: 90,
-    growthMax: (_: number, hasCrowd: boolean) => (hasCrowd ? 320 : 16),
+    growthMax: (_: number, hasCrowd: boolean) => (hasCrowd ? 240 : 16),
   },
   { field: "diskMiB", samplesMin: 6_000, growthMax: () => 8 },
 ] as const;

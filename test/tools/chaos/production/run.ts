@@ -164,9 +164,10 @@ async function checkReports({ site, ledger }: World): Promise<Verdict> {
     return body;
   };
   // First, because the jobs have stopped and will soon be overdue.
-  const jobs = await site
-    .admin("jobs", "-o", "json")
-    .then((json) => compareJobs(ledger, (JSON.parse(json) as JobsView).items), failure);
+  const jobs = await get<JobsView>(await site.members.leader(), "/v1/jobs").then(
+    (view) => compareJobs(ledger, view),
+    failure,
+  );
   return {
     "the history agrees with the ledger": await onEach(async (member) => {
       const path = "/v1/history?prefix=app/&limit=1000";
@@ -181,7 +182,7 @@ async function checkReports({ site, ledger }: World): Promise<Verdict> {
         await get<HistoryStatsView>(member, "/v1/history/stats?prefix=app/&live=true"),
       ),
     ),
-    "`holdfast jobs` agrees with the ledger": jobs,
+    "the job records agree with the ledger": jobs,
   };
 }
 

@@ -30,7 +30,7 @@ const lanes: readonly { readonly events: readonly ScheduledEvent[]; readonly pau
   },
   {
     events: [routine.deploy, routine.deploy, routine.restartBridge, incidents.crashApplication],
-    pauseMs: 10_000,
+    pauseMs: 20_000,
   },
   {
     events: [
@@ -40,7 +40,7 @@ const lanes: readonly { readonly events: readonly ScheduledEvent[]; readonly pau
       routine.reloadNginx,
       shortages.slowDisks,
     ],
-    pauseMs: 8_000,
+    pauseMs: 12_000,
   },
   {
     events: [

@@ -62,7 +62,7 @@ export async function startSite(options: SiteOptions): Promise<Site> {
     config: {
       security: { tls: workspace.path("tls"), issuers: [await issuer.start()] },
       // The history is full within the first hour, so that disk use must level off.
-      node: { snapshotEveryBytes: 1 << 20, historyBytes: 48 << 20 },
+      node: { snapshotEveryBytes: 2 << 20, historyBytes: 48 << 20 },
       // The manual's advice for this memory budget, because the tenants use free-form claim IDs.
       settings: { rememberedClaims: 50_000 },
     },
@@ -171,6 +171,7 @@ function startNginx(workspace: Workspace, address: string, upstreams: readonly s
   const config = `daemon off; pid nginx.pid; error_log stderr warn; worker_shutdown_timeout 5s; events {}
     http { access_log off; ${paths.join(" ")}\n${blocks}}`;
   return workspace.start("nginx", [
+    "setsid",
     present(find("nginx"), "nginx"),
     "-c",
     workspace.write("nginx.conf", config),

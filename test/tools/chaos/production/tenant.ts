@@ -34,7 +34,9 @@ export class Tenant {
     const { isFlooding } = this;
     await connection.post(["/v1/sessions"], { sessionId, lockDelayMs: 0 });
     while (!connection.isBroken && !this.#isStopped && isFlooding === this.isFlooding) {
-      const length = isFlooding && connection.limits.size === 0 ? 250 : 5;
+      const length = isFlooding && connection.limits.size === 0 ? 100 : 5;
+      // A leader that is short of CPU time can reject a batch long before its queue is full.
+      connection.limits.clear();
       const paths = Array.from(
         { length },
         () => `/v1/locks/tenant/${isFlooding ? `queue/${sessionId}` : `orders/${++this.#items}`}:acquire`,
@@ -71,7 +73,7 @@ export async function leak(site: Site): Promise<number> {
 }
 
 class Connection {
-  /** The reasons of the rejections so far. */
+  /** The reasons of the rejections. */
   readonly limits = new Set<string>();
   isBroken = false;
   sent = 0;

@@ -10,7 +10,7 @@ const jobs = ["app/cron/report", "app/cron/export"];
 /** Fails or stops only when an event says so. */
 export const alertedJob = "app/cron/backup";
 const scheduledJob = "app/cron/sync";
-const crowdSize = 100;
+const crowdSize = 60;
 
 export class Workload {
   /** While false, some runs of the jobs fail or hang. */
@@ -116,7 +116,9 @@ export class Workload {
 
 function chooseHosts(replicas: readonly Replica[], random: Prng): readonly Replica[] {
   const running = replicas.filter(({ isApplication, pid }) => isApplication && pid);
-  return shuffled(running, random).slice(0, 3);
+  // Starting the CLI takes half a second of CPU time.
+  const willing = running.filter(({ options }) => options.client !== "cli" || random.chance(0.4));
+  return shuffled(willing, random).slice(0, 3);
 }
 
 /** Held until the shutdown, so that no lost session goes unnoticed. */
