@@ -146,6 +146,22 @@ describe.skipIf(program === undefined)("the status page in a browser", () => {
       }
     });
 
+    it("clears the revoke form when the lock passes to another holder", async () => {
+      const stuck = await claim(leader.url, "stuck", "passed/on");
+      await claim(leader.url, "healthy", "passed/on");
+      const { page } = await open(`${follower.url}/#lock=passed%2Fon`);
+      await page.getByLabel(/Revoke from stuck/).fill("hangs");
+      await page.getByRole("button", { name: "Revoke" }).click();
+      await page.getByText("Revocation scheduled.").waitFor();
+
+      await fetch(`${leader.url}/v1/sessions/${stuck}`, { method: "DELETE" });
+
+      const reason = await page.getByLabel(/Revoke from healthy/).inputValue();
+      const status = await page.locator("#revoke").getByRole("status").textContent();
+      expect({ reason, status }).toEqual({ reason: "", status: "" });
+      await page.close();
+    });
+
     it("opens from a link on another site", async () => {
       const { page } = await open("about:blank");
       await page.setContent(`<a href="${follower.url}/">status</a>`);
@@ -284,6 +300,8 @@ describe.skipIf(program === undefined)("the status page in a browser", () => {
       page.on("request", (request) => requests.push(new URL(request.url()).pathname));
       const time = page.getByRole("table", { name: "Held by" }).getByRole("cell").last();
       const before = await time.textContent();
+      const renewal = page.getByText(/renewed its lease/);
+      const renewalBefore = await renewal.textContent();
 
       await page.clock.runFor(9_000);
       await held[0]?.respond();
@@ -291,6 +309,7 @@ describe.skipIf(program === undefined)("the status page in a browser", () => {
       await page.clock.runFor(9_000);
 
       expect(requests).toEqual(["/v1/changes"]);
+      expect(await renewal.textContent()).not.toBe(renewalBefore);
       isUnchanged = false;
       await held[1]?.respond();
       await eventually(

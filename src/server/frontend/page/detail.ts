@@ -121,7 +121,8 @@ function howToRevoke(name: string): Tree {
 function revokeForm(holder: HolderView, revokeStatus: string): Tree {
   return part(
     "form",
-    { id: "revoke", class: "panel", "data-claim": holder.claimId },
+    // The key gives each hold its own form, so that a reason typed for one holder cannot revoke the next.
+    { id: "revoke", class: "panel", "data-key": holder.claimId },
     part("label", { for: "reason" }, "Revoke from ", sessionLink(holder), " in five minutes. Reason:"),
     part(
       "div",

@@ -50,7 +50,7 @@ let hadAccess = false;
 let isUnauthorized = false;
 let seen: PageData | undefined;
 let seenAt = new Date();
-/** When the data was last loaded, on the monotonic clock. */
+/** When the data was last loaded or confirmed, on the monotonic clock. */
 let seenAtMs = 0;
 let failure: BannerContent | undefined;
 let silentSince: Date | undefined;
@@ -145,8 +145,15 @@ async function waitForChange(controller: AbortController): Promise<void> {
     const reply = await createGet(controller.signal)(path).catch(() => undefined);
     clearTimeout(limit);
     isSame = !needsPolling && reply?.status === 200 && (reply.body as ChangesView).unchanged === true;
-    if (isSame && current === controller) seenAt = new Date();
+    if (isSame && current === controller) confirmUnchanged();
   }
+}
+
+/** The log has not grown, so no client has renewed its lease, and the leases count down too. */
+function confirmUnchanged(): void {
+  seen &&= { ...seen, found: advanceTimes(seen.found, performance.now() - seenAtMs, "all") };
+  seenAt = new Date();
+  seenAtMs = performance.now();
 }
 
 /** Converts any error into a PageLoadError. Status 0 means that the node did not respond. */
@@ -155,6 +162,7 @@ function toLoadError(error: unknown): PageLoadError {
 }
 
 function show(fresh: PageData): void {
+  if (heldClaimOf(fresh) !== heldClaimOf(seen)) revokeStatus = "";
   seen = upToDate(fresh);
   seenAt = new Date();
   seenAtMs = performance.now();
@@ -165,6 +173,10 @@ function show(fresh: PageData): void {
   tokenError = "";
   hadAccess = true;
   isUnauthorized = false;
+}
+
+function heldClaimOf(data: PageData | undefined): string | undefined {
+  return data?.found.kind === "name" ? data.found.item.holders[0]?.claimId : undefined;
 }
 
 /** Scrolls to the top and focuses the heading, as a browser does after navigation. */
@@ -306,7 +318,7 @@ document.addEventListener("submit", (event) => {
     keepToken(undefined);
     return window.location.reload();
   }
-  const claimId = form.getAttribute("data-claim");
+  const claimId = form.getAttribute("data-key");
   const reason = document.querySelector<HTMLInputElement>("#reason");
   if (claimId !== null && reason !== null) void revoke(claimId, reason.value);
   const secret = document.querySelector<HTMLInputElement>("#secret");
