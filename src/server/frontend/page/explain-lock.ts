@@ -6,7 +6,7 @@ import type { BlockerView, HolderView, WaitsForView } from "../../../api/types.t
 import { isAfterLoss } from "./components.ts";
 import { type Explanation, type ExplanationClock, type NextStep, operandOf, those } from "./explanation.ts";
 import { counted, duration, number } from "./format.ts";
-import { itemName, type NamedView } from "./model.ts";
+import { itemName, kindOf, type NamedView } from "./model.ts";
 
 /** A wait or a delay needs attention from this length on. */
 export const longWaitMs = 60_000;
@@ -30,7 +30,7 @@ export function explainLock(item: NamedView, clock: ExplanationClock, isSuspect 
         ? explainDelay(item, clock)
         : explainFree(item);
   return {
-    kind: "lock" in item ? "lock" : "semaphore",
+    kind: kindOf(item),
     name,
     ...found,
     level: Math.max(waitedMs ?? 0, blockedMs) >= longWaitMs ? "warning" : "ok",

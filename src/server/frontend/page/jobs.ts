@@ -63,11 +63,11 @@ function rowOf(job: JobView, nowMs: number): PageRow {
   const since = (time: string): string => duration(Math.max(0, nowMs - Date.parse(time)));
   // No write marks the moment at which a job becomes overdue, so the page may not have reloaded since.
   const isOverdue = job.state === "overdue" || nowMs > Date.parse(overdueAt);
-  const states = [
+  const states = those(
     isOverdue && `overdue by ${since(overdueAt)}`,
     failures > 0 && (failures === 1 ? "failing" : `failing: ${number(failures)} runs in a row`),
     runningSince !== undefined && `running for ${since(runningSince)}`,
-  ].filter((text) => text !== false);
+  );
   return {
     key: name,
     isBad: isOverdue || failures > 0,

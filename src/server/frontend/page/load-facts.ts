@@ -3,7 +3,7 @@ import type { ClusterView, JobsView, OldestView } from "../../../api/types.ts";
 import { isAfterLoss } from "./components.ts";
 import { longWaitMs } from "./explain-lock.ts";
 import { those } from "./explanation.ts";
-import { type AttentionFacts, itemName, type NamedView } from "./model.ts";
+import { type AttentionFacts, itemName, kindOf, type NamedView } from "./model.ts";
 
 /** Resolves with the response's body, or with undefined if there is no such object or route. */
 export type ReadView = <View extends object>(
@@ -29,9 +29,7 @@ export async function loadAttentionFacts(
     ) ?? [];
   const paths = [
     ...new Set(
-      [...waited, ...blocked].map(
-        (item) => `v1/${"lock" in item ? "locks" : "semaphores"}/${encodeURIComponent(itemName(item))}`,
-      ),
+      [...waited, ...blocked].map((item) => `v1/${kindOf(item)}s/${encodeURIComponent(itemName(item))}`),
     ),
   ];
   // A list has neither the holders' leases nor the hand-backs.

@@ -104,7 +104,10 @@ function decoded(text: string): string {
   }
 }
 
-/** A claim in the history can also have names that the list does not include. */
+/**
+ * A claim in the history can also have names that the list does not include. Mirrors the server's
+ * `createTextFilter`, which the browser cannot load.
+ */
 export function isInList({ text, contains = "" }: ListLocation, name: string): boolean {
   return name.startsWith(text) && name.toLowerCase().includes(contains.normalize("NFC").toLowerCase());
 }
