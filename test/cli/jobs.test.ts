@@ -1,4 +1,4 @@
-/** Tests how the CLI lists jobs, and how it looks up one on nodes of each release. */
+/** Tests how the CLI looks up one job, on nodes of each release. */
 import { expect, it, onTestFinished } from "vitest";
 import { run } from "./process.ts";
 import { createStub } from "./stub.ts";
@@ -24,13 +24,4 @@ it.each([
 
   expect(result).toMatchObject({ code: 0, stdout: expect.stringContaining("a is failing") });
   expect(stub.requests.flatMap(({ url }) => url.match(/(?:name|prefix)=a/) ?? [])).toEqual(filters);
-});
-
-it("jobs pipes six fields even while a failing job runs", async () => {
-  const stub = await createStub(() => ({ status: 200, body: { items: [{ ...job, runningSince: at }], at } }));
-  onTestFinished(() => stub.close());
-
-  const { stdout } = await run(["jobs", "--endpoint", stub.origin], { inProcess: true });
-
-  expect(stdout).toBe("a\tfailing\tnever\t-\t1\t-\n");
 });

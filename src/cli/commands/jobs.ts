@@ -68,12 +68,12 @@ export async function fetchJob(
   }
 }
 
-/** Only a terminal gets the `attempt` column, because scripts rely on the number of fields. */
+/** For scripts, a row has the last column only if its state hides a running attempt. */
 function rowsOf(jobs: readonly JobView[]): readonly TableRow[] {
   const hasColumn = process.stdout.isTTY && jobs.some(({ runningSince }) => runningSince !== undefined);
-  if (!hasColumn) return jobs.map(rowOf);
   return jobs.map((job) => {
-    const { runningSince, running, failures } = job;
+    const { state, runningSince, running, failures } = job;
+    if (!hasColumn && (runningSince === undefined || state === "running")) return rowOf(job);
     const host = running?.[0]?.host;
     const attempt =
       runningSince &&
