@@ -11,7 +11,12 @@ import (
 	"time"
 )
 
-const slowAfter = 250 * time.Millisecond
+const (
+	slowAfter = 250 * time.Millisecond
+	// watchLinger is how long the poll outlasts the last slow attempt. Canceling it closes its connection, so without this, every request
+	// to an overloaded cluster would add a TLS handshake.
+	watchLinger = time.Second
+)
 
 var errAbandoned = errors.New("no response, and another node reports a failover")
 
@@ -33,7 +38,7 @@ func (n *nodes) attempt(ctx context.Context, origin string, r request, timeout t
 	timer := time.AfterFunc(slowAfter, func() { n.addSlow(slow) })
 	result, err := n.exchange(ctx, origin, r, timeout)
 	if !timer.Stop() {
-		n.removeSlow(slow)
+		n.removeSlow(slow, err == nil)
 	}
 	if err != nil && context.Cause(ctx) == errAbandoned {
 		err = errAbandoned
@@ -48,7 +53,10 @@ func (n *nodes) addSlow(slow *slowAttempt) {
 	if slow.isOver {
 		return
 	}
-	n.slow[slow] = struct{}{}
+	if last := n.lastSlow; last != nil && (last.origin != slow.origin || last.term != slow.term) {
+		n.stopLingering()
+	}
+	n.slow[slow], n.lastSlow = struct{}{}, nil
 	if n.stopWatch == nil {
 		var ctx context.Context
 		ctx, n.stopWatch = context.WithCancel(context.Background())
@@ -56,14 +64,33 @@ func (n *nodes) addSlow(slow *slowAttempt) {
 	}
 }
 
-func (n *nodes) removeSlow(slow *slowAttempt) {
+func (n *nodes) removeSlow(slow *slowAttempt, mayLinger bool) {
 	n.mutex.Lock()
 	defer n.mutex.Unlock()
 	slow.isOver = true
 	delete(n.slow, slow)
-	if len(n.slow) == 0 && n.stopWatch != nil {
+	if len(n.slow) > 0 || n.stopWatch == nil || n.lastSlow != nil {
+		return
+	}
+	n.lastSlow = slow
+	if !mayLinger {
+		n.stopLingering()
+		return
+	}
+	time.AfterFunc(watchLinger, func() {
+		n.mutex.Lock()
+		defer n.mutex.Unlock()
+		if n.lastSlow == slow {
+			n.stopLingering()
+		}
+	})
+}
+
+// stopLingering ends the watch if no attempt is slow. The caller holds the mutex.
+func (n *nodes) stopLingering() {
+	if n.lastSlow != nil {
 		n.stopWatch()
-		n.stopWatch = nil
+		n.stopWatch, n.lastSlow = nil, nil
 	}
 }
 
@@ -104,6 +131,10 @@ func (n *nodes) nodeAt(origin string) string {
 func (n *nodes) nextPoll(turn int) (string, request) {
 	n.mutex.Lock()
 	defer n.mutex.Unlock()
+	if len(n.slow) == 0 {
+		n.stopLingering()
+		return "", request{}
+	}
 	isSlow, afterTerm := map[string]bool{}, n.term
 	for slow := range n.slow {
 		isSlow[n.nodeAt(slow.origin)], afterTerm = true, min(afterTerm, slow.term)

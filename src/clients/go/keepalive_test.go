@@ -109,6 +109,29 @@ func TestAloneLeavesALeaderOnlyWhenAKeepAliveShowsALaterTerm(t *testing.T) {
 	expect(mocks[2])
 }
 
+func TestAloneSharesOneFailoverPollBetweenConsecutiveSlowAttempts(t *testing.T) {
+	t.Parallel()
+	n, mocks := mockNodes(t, 2)
+	n.term, n.members = 1, []memberView{{ID: "n1"}}
+	mocks[0].isSilent.Store(true)
+	mocks[1].isSilent.Store(true)
+	attempt := func(at, polled *mockNode) {
+		slow := &slowAttempt{origin: at.URL, term: 1}
+		n.addSlow(slow)
+		until(func() bool { return polled.accepted.Load() > 0 })
+		time.Sleep(20 * time.Millisecond) // A needless poll has time to connect.
+		n.removeSlow(slow, true)
+	}
+	for i := 0; i < 5; i++ {
+		attempt(mocks[0], mocks[1])
+	}
+	if count := mocks[1].accepted.Load(); count != 1 {
+		t.Errorf("the polls opened %d connections", count)
+	}
+	attempt(mocks[1], mocks[0]) // A node cannot report its own death.
+	until(func() bool { return mocks[0].closed.Load() > 0 && mocks[1].closed.Load() > 0 })
+}
+
 func TestAloneKeepsThreeCopiesUntilTheSessionEnds(t *testing.T) {
 	t.Parallel()
 	n, mocks := mockNodes(t, 1)

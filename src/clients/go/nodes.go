@@ -38,7 +38,8 @@ type nodes struct {
 	hasResponded bool
 	servedAt     time.Time // When a short request last completed.
 	slow         map[*slowAttempt]struct{}
-	stopWatch    context.CancelFunc // Set while slow is not empty.
+	stopWatch    context.CancelFunc // Set while slow is not empty, or the watch lingers.
+	lastSlow     *slowAttempt       // Set while the watch lingers.
 	keepAliveRoutes
 
 	cluster  *identity
@@ -101,6 +102,7 @@ func (n *nodes) areDevEndpoints() bool {
 // disconnect ends the probes and closes the idle connections. Later requests still work.
 func (n *nodes) disconnect() {
 	n.mutex.Lock()
+	n.stopLingering()
 	n.stopBackground()
 	n.background, n.stopBackground = context.WithCancel(context.Background())
 	n.mutex.Unlock()

@@ -45,6 +45,7 @@ final class Cluster {
   /** Closes the connections that outlive calls. */
   void close() {
     queue.scope.close();
+    failover.stopLingering();
     background.close();
     background = new Scope(threads); // Requests can still be sent.
     transport.close();

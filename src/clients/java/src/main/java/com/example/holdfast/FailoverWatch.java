@@ -15,14 +15,21 @@ import java.util.stream.Collectors;
  */
 final class FailoverWatch {
   private static final long SLOW_MS = 250;
+  /**
+   * How long the poll outlasts the last slow attempt. Canceling it closes its connection, so without this, every
+   * request to an overloaded cluster would add a TLS handshake.
+   */
+  private static final long LINGER_MS = 1_000;
   /** From "Redirects and consistency" in the HTTP API reference. */
   private static final long SILENT_FOLLOWER_MS = 2_500;
 
   private final Cluster cluster;
   private final Nodes nodes;
   private final Set<Attempt> slow = new LinkedHashSet<>();
-  /** Open while any attempt is slow. */
+  /** Open while any attempt is slow, or the watch lingers. */
   private Scope watching;
+  /** Set while the watch lingers. */
+  private Attempt lastSlow;
   private int turn;
 
   private static final class Attempt {
@@ -30,6 +37,7 @@ final class FailoverWatch {
     /** The term known when the attempt was sent, or 0. */
     long term;
     Runnable abandon;
+    boolean hasResponse;
   }
 
   FailoverWatch(Cluster cluster) {
@@ -46,12 +54,27 @@ final class FailoverWatch {
     attempt.term = nodes.term;
     attempt.abandon = () -> finish.accept(Response.unavailable(origin + " did not respond before a failover", null));
     scope.after(SLOW_MS, () -> add(attempt, scope.threads));
-    cluster.routes.send(origin, request, scope, finish);
+    cluster.routes.send(origin, request, scope, response -> {
+      attempt.hasResponse = response.wasReceived();
+      finish.accept(response);
+    });
+  }
+
+  /** Ends the watch if no attempt is slow. */
+  void stopLingering() {
+    if (lastSlow != null) {
+      lastSlow = null;
+      watching.close();
+    }
   }
 
   private void add(Attempt attempt, Threads threads) {
+    if (lastSlow != null && (!lastSlow.origin.equals(attempt.origin) || lastSlow.term != attempt.term)) {
+      stopLingering();
+    }
+    lastSlow = null;
     slow.add(attempt);
-    if (slow.size() == 1) {
+    if (watching == null || !watching.isOpen()) {
       watching = new Scope(threads).child(); // A recovery does not close a root scope.
       turn = 0;
       poll(watching, SLOW_MS);
@@ -59,12 +82,26 @@ final class FailoverWatch {
   }
 
   private void remove(Attempt attempt) {
-    if (slow.remove(attempt) && slow.isEmpty()) {
-      watching.close();
+    if (!slow.remove(attempt) || !slow.isEmpty()) {
+      return;
     }
+    if (!attempt.hasResponse) {
+      watching.close();
+      return;
+    }
+    lastSlow = attempt;
+    watching.after(LINGER_MS, () -> {
+      if (lastSlow == attempt) {
+        stopLingering();
+      }
+    });
   }
 
   private void poll(Scope scope, long backoffMs) {
+    if (slow.isEmpty()) {
+      stopLingering();
+      return;
+    }
     Set<String> slowOrigins = slow.stream().map(attempt -> attempt.origin).collect(Collectors.toSet());
     List<String> others = cluster.routes.candidates();
     others.removeIf(origin -> slowOrigins.stream().anyMatch(each -> nodes.isSameNode(origin, each)));
