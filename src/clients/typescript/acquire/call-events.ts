@@ -1,5 +1,6 @@
 /** Reports each finished call to the client's `onCall` hook (docs/reference/other-languages.md, "Measuring"). */
 import type { ClientHost } from "../transport/host.ts";
+import { callHook } from "../values/call-hook.ts";
 import { HoldfastError } from "../values/errors.ts";
 import { namesIn, type RequestedResources } from "../values/resources.ts";
 
@@ -32,16 +33,8 @@ export function createCallReporter(
 ): CallReporter {
   const startedMs = host.readClocks().monotonicMs;
   return (outcome) => {
-    try {
-      onCall({
-        name: namesIn(wanted).join(", "),
-        outcome,
-        durationMs: host.readClocks().monotonicMs - startedMs,
-      });
-    } catch (error) {
-      // The caller must still get its hold.
-      process.emitWarning(error instanceof Error ? error : String(error));
-    }
+    const durationMs = host.readClocks().monotonicMs - startedMs;
+    callHook(onCall, { name: namesIn(wanted).join(", "), outcome, durationMs });
   };
 }
 

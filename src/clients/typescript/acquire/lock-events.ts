@@ -5,6 +5,7 @@
  */
 import { AsyncResource } from "node:async_hooks";
 import { channel } from "node:diagnostics_channel";
+import { callHook } from "../values/call-hook.ts";
 import type { HoldfastOptions, LockEvent, ReleaseEvent, WaitFailedEvent } from "./options.ts";
 
 export type LockEventListener = (event: LockEvent | ReleaseEvent | WaitFailedEvent) => void;
@@ -24,13 +25,8 @@ export function createEventListener({
   return AsyncResource.bind((event: LockEvent | ReleaseEvent | WaitFailedEvent): void => {
     // Subscribers of released versions know only the other kinds.
     if (event.kind !== "wait-failed") lockChannel.publish(event);
-    try {
-      if (event.kind === "released") onRelease?.(event);
-      else if (event.kind === "wait-failed") onWaitFailed?.(event);
-      else onLock?.(event);
-    } catch (error) {
-      // An exception in a hook must not cause the lock to be lost.
-      process.emitWarning(error instanceof Error ? error : String(error));
-    }
+    if (event.kind === "released") callHook(onRelease, event);
+    else if (event.kind === "wait-failed") callHook(onWaitFailed, event);
+    else callHook(onLock, event);
   });
 }

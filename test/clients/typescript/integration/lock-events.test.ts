@@ -1,7 +1,7 @@
 /** Tests the hooks and the diagnostics channel, on a cluster in virtual time. */
 import { AsyncLocalStorage } from "node:async_hooks";
 import { subscribe, unsubscribe } from "node:diagnostics_channel";
-import { beforeEach, expect, it, onTestFinished } from "vitest";
+import { beforeEach, expect, it, onTestFinished, vi } from "vitest";
 import type { HoldfastOptions, LockEvent, ReleaseEvent } from "../../../../src/index.ts";
 import { createTestCluster, type TestCluster } from "../../../../src/testing.ts";
 
@@ -76,3 +76,22 @@ it("lock events are published on the diagnostics channel even if the client has 
 
   expect(seen).toEqual(["A: granted a", "A: released a"]);
 });
+
+it.each(["onCall", "onLock", "onRelease", "onWaitFailed", "onState"])(
+  "a rejection of an async %s hook becomes a warning",
+  async (hook) => {
+    const warned = vi.spyOn(process, "emitWarning").mockImplementation(() => undefined);
+    onTestFinished(() => warned.mockRestore());
+    const error = new Error("the metrics server is down");
+    const holdfast = connect({ [hook]: () => Promise.reject(error) });
+    await connect({}).lock("taken");
+
+    await holdfast.withLock("a", () => undefined);
+    await cluster.until(Promise.allSettled([holdfast.lock("taken", { waitMs: 2_000 })]));
+    await holdfast.lock("lost");
+    await cluster.until(cluster.expire(holdfast));
+    await cluster.advance(10_000);
+
+    expect(warned).toHaveBeenCalledWith(error);
+  },
+);
