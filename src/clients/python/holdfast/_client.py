@@ -189,14 +189,8 @@ class Holdfast:
         is the last scheduled time, and the job is monitored.
         """
         job, started = Job(key), time.monotonic()
-        lock = self.lock(
-            normalize("name", name),
-            wait,
-            max_hold=max_hold,
-            overdue_after=overdue_after,
-            keep_error=keep_error,
-        )
-        lock._state.target = job.target_from(lock._state.target)
+        lock = self.lock(normalize("name", name), wait, max_hold=max_hold, overdue_after=overdue_after)
+        lock._state.target = job.target_from(lock._state.target)._replace(keeps_error=keep_error)
         with lock as hold, contextlib.ExitStack() as stack:
             if self._name is not None:
                 hold._depend_on(stack.enter_context(self._guard(hold, wait, started)))
@@ -218,14 +212,8 @@ class Holdfast:
         keep_error: bool = False,
     ) -> OnceResult[T]:
         job, started, workers = Job(key), time.monotonic(), self._runtime.get().workers
-        lock = self.lock(
-            normalize("name", name),
-            wait,
-            max_hold=max_hold,
-            overdue_after=overdue_after,
-            keep_error=keep_error,
-        )
-        lock._state.target = job.target_from(lock._state.target)
+        lock = self.lock(normalize("name", name), wait, max_hold=max_hold, overdue_after=overdue_after)
+        lock._state.target = job.target_from(lock._state.target)._replace(keeps_error=keep_error)
         async with TermJob() as term_job, lock as hold, contextlib.AsyncExitStack() as stack:
             if self._name is not None:
                 hold._depend_on(await stack.enter_async_context(self._guard(hold, wait, started)))

@@ -900,6 +900,16 @@ async def test_child_task_that_swallows_its_cancellation_stays_due_before_python
     assert other.once(A, "k", lambda _: None).ran
 
 
+def test_once_passes_only_released_arguments_to_an_overridden_lock():
+    class Prefixed(Holdfast):
+        def lock(self, name, wait=None, max_hold=None, overdue_after=None):
+            return super().lock(PREFIX + name, wait, max_hold=max_hold, overdue_after=overdue_after)
+
+    with Prefixed() as client:
+        assert client.once("a", "k", lambda _: None).ran
+        assert asyncio.run(client.once_async("b", "k", lambda _: asyncio.sleep(0))).ran
+
+
 def test_keep_error_releases_the_lock_after_an_unprintable_exception():
     class UnprintableError(Exception):
         def __str__(self):
