@@ -74,7 +74,10 @@ class DevCluster {
     process.on("SIGINT", quit).on("SIGTERM", quit).on("SIGHUP", quit);
     process.stdout.on("error", quit);
     const { nodes, path } = this.#directory;
-    this.#output.note("starting", `starting ${nodes.length} nodes in ${path}`);
+    this.#output.note(
+      "starting",
+      `starting ${nodes.length} ${nodes.length === 1 ? "node" : "nodes"} in ${path}`,
+    );
     for (const node of nodes) this.#start(node, false);
     const restoreTerminal = watchKeys({
       q: quit,
