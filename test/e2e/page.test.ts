@@ -162,6 +162,56 @@ describe.skipIf(program === undefined)("the status page in a browser", () => {
       await page.close();
     });
 
+    it("does not show a late revoke response under the next holder", async () => {
+      const stuck = await claim(leader.url, "stuck", "late");
+      await claim(leader.url, "healthy", "late");
+      const { page } = await open(`${follower.url}/#lock=late`);
+      await page.route(/:revoke$/, async (route) => {
+        const response = await route.fetch();
+        await fetch(`${leader.url}/v1/sessions/${stuck}`, { method: "DELETE" });
+        await page.getByLabel(/Revoke from healthy/).waitFor();
+        await route.fulfill({ response });
+      });
+      await page.getByLabel(/Revoke from stuck/).fill("hangs");
+
+      await Promise.all([page.waitForResponse(/:revoke$/), page.keyboard.press("Enter")]);
+      await claim(leader.url, "newcomer", "late");
+      await page.getByRole("table", { name: "Queue" }).getByText("newcomer").waitFor();
+
+      expect(await page.locator("#revoke").getByRole("status").textContent()).toBe("");
+      await page.close();
+    });
+
+    it("prints a revoke command that cannot affect a later holder", async () => {
+      await claim(leader.url, "alone", "printed");
+
+      const { page } = await open(`${follower.url}/#lock=printed`);
+
+      expect(await page.getByText("holdfast revoke").textContent()).toMatch(/ printed --fence \d+ /);
+      await page.close();
+    });
+
+    it("deselects a revoke command when the lock passes to another holder", async () => {
+      const stuck = await claim(leader.url, "stuck", "selected");
+      for (const label of ["healthy", "last"]) await claim(leader.url, label, "selected");
+      const { page } = await open(`${follower.url}/#lock=selected`);
+      await page.getByText("holdfast revoke").click({ clickCount: 3 });
+      expect(await page.evaluate("String(getSelection())")).toContain("holdfast revoke");
+
+      await fetch(`${leader.url}/v1/sessions/${stuck}`, { method: "DELETE" });
+      await page.getByLabel(/Revoke from healthy/).waitFor();
+
+      expect(await page.evaluate("String(getSelection())")).not.toContain("holdfast revoke");
+      await page.close();
+    });
+
+    it("does not take an empty later page of jobs for an empty list", async () => {
+      const { page } = await open(`${follower.url}/#jobs&cursor=MmE`);
+
+      expect(await page.getByText(/^No job/).textContent()).toBe("No jobs on this page.");
+      await page.close();
+    });
+
     it("opens from a link on another site", async () => {
       const { page } = await open("about:blank");
       await page.setContent(`<a href="${follower.url}/">status</a>`);

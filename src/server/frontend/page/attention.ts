@@ -1,4 +1,5 @@
 /** Renders explanations: that of one name, and the list of what needs attention. Pure. */
+import { commandBlock } from "./components.ts";
 import type { Attention } from "./explain.ts";
 import type { Explanation } from "./explanation.ts";
 import { untrustedText } from "./format.ts";
@@ -27,7 +28,7 @@ function bodyOf({ details, stderr, steps }: Explanation): Child {
       ),
     steps.map(({ text, command }, at) => [
       part("p", {}, at === 0 ? part("b", {}, "Next: ") : undefined, untrustedText(text)),
-      command && part("pre", {}, untrustedText(command)),
+      command && commandBlock(command),
     ]),
   ];
 }

@@ -200,3 +200,8 @@ export function table(
         ),
   );
 }
+
+/** The key deselects a command that changes. Otherwise the user could copy one meant for the next holder. */
+export function commandBlock(command: string): Tree {
+  return part("pre", { "data-key": command }, untrustedText(command));
+}

@@ -8,6 +8,7 @@ import type {
 } from "../../../api/types.ts";
 import { explanationPanel } from "./attention.ts";
 import {
+  commandBlock,
   heading,
   leaseOf,
   manyHolders,
@@ -46,6 +47,7 @@ export function namePage(
   const explanation = explainName({ item, job }, clock);
   const { holders, queue = [], queueLength } = item;
   const [first] = holders;
+  const sole = holders.length === 1 ? first : undefined;
   const many = manyHolders(item);
   const waits = holders.some(({ waitsFor }) => waitsFor !== undefined);
   return [
@@ -105,15 +107,16 @@ export function namePage(
         changes.map((change) => changeRow(change, zone)),
         "No recent events on this node.",
       ),
-    first && explanation.steps.length === 0 ? howToRevoke(itemName(item)) : undefined,
-    first && holders.length === 1 && revokeStatus !== undefined ? revokeForm(first, revokeStatus) : undefined,
+    first && explanation.steps.length === 0 ? howToRevoke(itemName(item), sole) : undefined,
+    sole && revokeStatus !== undefined ? revokeForm(sole, revokeStatus) : undefined,
   ];
 }
 
-function howToRevoke(name: string): Tree {
+function howToRevoke(name: string, sole: HolderView | undefined): Tree {
+  const fence = sole === undefined ? "" : ` --fence ${sole.fence}`;
   return advice(
     "It may be alive, so contact its owner first. This command revokes the lock after a five-minute grace period:",
-    `holdfast revoke ${operandOf(name)} --in 5m --reason "…"`,
+    `holdfast revoke ${operandOf(name)}${fence} --in 5m --reason "…"`,
   );
 }
 
@@ -147,7 +150,7 @@ function advice(text: string, command: string): Tree {
     { class: "panel" },
     part("h2", {}, "If the holder is stuck"),
     part("p", {}, text),
-    part("pre", {}, untrustedText(command)),
+    commandBlock(command),
   );
 }
 

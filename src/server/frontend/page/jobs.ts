@@ -14,7 +14,7 @@ export function jobsPage(jobs: JobsView, location: ListLocation, nowMs: number):
   const none = isFiltered ? "No job matches." : "No job is monitored. Add --schedule to holdfast run.";
   return [
     listHeading("Monitored jobs", location, jobs.counts),
-    tableOf(jobs, groupedRows(rows, location), none),
+    tableOf(jobs, groupedRows(rows, location), location.cursor ? "No jobs on this page." : none),
     pager(location, jobs.cursor, "More jobs"),
   ];
 }

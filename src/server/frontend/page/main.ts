@@ -242,7 +242,10 @@ function draw(): void {
     selectedBar,
     tokenPrompt: needsToken || cannotRead || isUnauthorized ? tokenError : undefined,
   };
+  const selectedNode = document.getSelection()?.anchorNode;
   patch(document, document.body, pageOf(state));
+  // The browser would move the selection to whatever replaced that node.
+  if (selectedNode?.isConnected === false) document.getSelection()?.removeAllRanges();
   document.title = titleOf(state);
 }
 
@@ -266,6 +269,8 @@ async function revoke(claimId: string, reason: string): Promise<void> {
   const request = { method: "POST", headers, body, redirect: "manual", credentials: "same-origin" } as const;
   const response = await fetch(path, request).catch(() => undefined);
   const reply = (await response?.json().catch(() => undefined)) as { readonly detail?: string } | undefined;
+  // The form that is shown now may belong to another holder or lock.
+  if (heldClaimOf(seen) !== claimId) return;
   const leader = seen?.cluster.members.find(({ role }) => role === "leader")?.http;
   revokeStatus =
     response === undefined
