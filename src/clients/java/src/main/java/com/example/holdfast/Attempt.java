@@ -131,7 +131,7 @@ final class Attempt {
     String text;
     try {
       text = cause + "";
-    } catch (RuntimeException e) { // A broken getMessage must not prevent the report.
+    } catch (RuntimeException | Error e) { // A broken getMessage must not prevent the report.
       text = cause.getClass().getName();
     }
     // The round trip replaces lone surrogates.

@@ -104,9 +104,9 @@ final class Threads {
     }
   }
 
-  /** Logs a warning. A log handler may block, so it does not run on the loop. */
+  /** Logs a warning. A log handler may block, so it does not run on the loop. The cause may be null. */
   void warn(String message, Throwable cause) {
-    callBack(() -> log(Level.WARNING, message + ": " + cause.getMessage(), null));
+    callBack(() -> log(Level.WARNING, cause == null ? message : message + ": " + cause.getMessage(), null));
   }
 
   /** Never throws. The cause may be null. */
