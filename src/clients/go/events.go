@@ -68,6 +68,7 @@ func (c *Client) recoverFromHook(ctx context.Context, hook string) {
 }
 
 func (c *Client) warn(ctx context.Context, message string, err error) {
+	defer c.recoverFromHook(ctx, "Logger")
 	if c.options.Logger != nil {
 		c.options.Logger.WarnContext(ctx, message, "error", err)
 	}

@@ -131,3 +131,13 @@ func TestAPanickingLoggerLeaksNoLock(t *testing.T) {
 	logger := slog.New(panickingHandler{slog.NewTextHandler(nil, &slog.HandlerOptions{Level: slog.LevelDebug})})
 	check(t, mustLock(t, newClient(t, Options{Logger: logger}), t.Name()).Unlock())
 }
+
+func TestAPanickingLoggerFailsNoJob(t *testing.T) {
+	t.Parallel()
+	client := newClient(t, Options{Logger: slog.New(panickingHandler{slog.NewTextHandler(nil, nil)})})
+	for _, expression := range []string{"@daily", "@hourly"} { // The change causes a warning.
+		schedule := Schedule{Expression: expression, TimeZone: "UTC"}
+		_, err := client.OnceScheduled(background, t.Name(), schedule, func(context.Context, *Lock) error { return nil })
+		check(t, err)
+	}
+}
