@@ -202,6 +202,7 @@ describe("session kill", () => {
     expect(killed.stdout).toMatch(
       new RegExp(`^session ${ref} killed\nIts locks become available in \\d+s; `),
     );
+    expect(killed.stdout).toContain("holdfast revoke NAME --fence FENCE --holder-is-gone");
     const found = await tools.request("POST", `/v1/sessions/${sessionId}:keepalive`);
     expect(found).toMatchObject({
       status: 410,

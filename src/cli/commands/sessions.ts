@@ -148,6 +148,6 @@ function formatAvailability(response: ApiResponse | undefined): string {
   if (expiresInMs === 0 || !claims.some(({ state }) => state === "held")) return "";
   return (
     `\nIts locks become available in ${age(expiresInMs)}; until then, the holder may still consider its lease valid.\n` +
-    "If you know that the holder is dead, repeat this command with --holder-is-gone within an hour. After that, free each lock with `holdfast revoke NAME --holder-is-gone --reason TEXT`."
+    "If you know that the holder is dead, repeat this command with --holder-is-gone within an hour. After that, free each lock with `holdfast revoke NAME --fence FENCE --holder-is-gone --reason TEXT`."
   );
 }
