@@ -590,6 +590,24 @@ describe.skipIf(program === undefined)("the status page in a browser", () => {
       await page.close();
     });
 
+    it("drops the previous token's data when a replacement is rejected", async () => {
+      const { page } = await open(`${cluster.urls[0]}/#sessions`);
+      await page.locator("#secret").fill(token);
+      await page.keyboard.press("Enter");
+      const sessions = page.getByRole("heading", { name: "Open sessions" });
+      await sessions.waitFor();
+      await page.route(/\/v1\//, (route) => route.fulfill({ status: 401, json: { detail: "Deleted." } }));
+      await page.getByRole("link", { name: "Locks", exact: true }).click();
+
+      await page.locator("#secret").fill("wrong");
+      await page.unrouteAll();
+      await page.keyboard.press("Enter");
+      await page.getByText("The token is malformed").waitFor();
+
+      expect([await sessions.count(), await page.getByText("Showing data from").count()]).toEqual([0, 0]);
+      await page.close();
+    });
+
     it("explains why a malformed token is rejected", async () => {
       const { page } = await open(`${cluster.urls[0]}/`);
 

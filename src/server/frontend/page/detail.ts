@@ -113,10 +113,10 @@ export function namePage(
 }
 
 function howToRevoke(name: string, sole: HolderView | undefined): Tree {
-  const fence = sole === undefined ? "" : ` --fence ${sole.fence}`;
+  const choice = sole === undefined ? " Replace FENCE with its fencing token." : "";
   return advice(
-    "It may be alive, so contact its owner first. This command revokes the lock after a five-minute grace period:",
-    `holdfast revoke ${operandOf(name)}${fence} --in 5m --reason "…"`,
+    `It may be alive, so contact its owner first.${choice} This command revokes the lock after a five-minute grace period:`,
+    `holdfast revoke ${operandOf(name)} --fence ${sole?.fence ?? "FENCE"} --in 5m --reason "…"`,
   );
 }
 

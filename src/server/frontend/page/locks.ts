@@ -25,7 +25,12 @@ export function locksPage(found: NamesContent, location: ListLocation, zone: str
     part(
       "div",
       { class: "dense" },
-      table("In use", ["Name", "Held for", "Waiting"], rows, none),
+      table(
+        "In use",
+        ["Name", "Held for", "Waiting"],
+        rows,
+        location.cursor ? "No locks or semaphores on this page." : none,
+      ),
       pager(location, found.cursor, "More locks in use"),
       found.latest && scrolling(idleTable(found, location, zone)),
     ),

@@ -332,6 +332,9 @@ document.addEventListener("submit", (event) => {
   secret.value = "";
   keepToken(document.querySelector<HTMLInputElement>("#keep")?.checked ? token : undefined);
   historyCache.clear();
+  seen = undefined;
+  failure = undefined;
+  silentSince = undefined;
   needsToken = false;
   hadAccess = false;
   startRefresh();

@@ -19,9 +19,10 @@ export function sessionsPage(
   );
   const rows = order.map((session) => sessionRow(session, hasLeader));
   const none = location.contains ? "No session matches." : "No sessions.";
+  const empty = location.cursor ? "No sessions on this page." : none;
   return [
     heading("Sessions"),
-    part("div", { class: "dense" }, table("Open sessions", ["Session", "Lease left"], rows, none)),
+    part("div", { class: "dense" }, table("Open sessions", ["Session", "Lease left"], rows, empty)),
     pager(location, cursor, "More sessions"),
   ];
 }

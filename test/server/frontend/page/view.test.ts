@@ -47,6 +47,22 @@ it("the status page gives no exact holder count when the list may be truncated",
   expect(detail(100)).toContain("Held by 100 or more (showing 100)");
 });
 
+it("the status page's revoke command for a shared lock requires choosing a holder", () => {
+  const text = textOf({ kind: "lock", name: "a" }, { kind: "name", item: sharedBy(2) });
+
+  expect(text).toContain("holdfast revoke a --fence FENCE ");
+});
+
+it("the status page does not take an empty later page for an empty list", () => {
+  const later = { text: "", cursor: "next" };
+
+  const locks = textOf({ kind: "find", ...later }, { kind: "names", items: [], isAll: true });
+  const sessions = textOf({ kind: "sessions", ...later }, { kind: "sessions", sessions: { items: [] } });
+
+  expect(locks).toContain("No locks or semaphores on this page.");
+  expect(sessions).toContain("No sessions on this page.");
+});
+
 it("the status page marks a truncated session list", () => {
   const session = {
     sessionRef: "0000000000000000",
