@@ -50,11 +50,10 @@ export async function runProduction({
     writeFileSync(join(workspace.artifacts, "verdict.json"), JSON.stringify(verdict, undefined, 2));
     lines.push(`artifacts saved in ${workspace.artifacts}`);
   } else rmSync(workspace.artifacts, { recursive: true });
-  const options = `--seed ${seed} --minutes ${minutes}${release ? ` --release ${release}` : ""}`;
-  if (failed > 0)
-    lines.push(
-      `replay: npm run chaos -- --profile production ${options}${events === eventNames ? "" : ` --events ${events}`}`,
-    );
+  const options = [`--seed ${seed} --minutes ${minutes}`];
+  if (release !== undefined) options.push(`--release ${release}`);
+  if (events !== eventNames) options.push(`--events ${events.join()}`);
+  if (failed > 0) lines.push(`replay: npm run chaos -- --profile production ${options.join(" ")}`);
   const skips = canSetQuotas() ? [] : ["skipped: CPU quotas (it needs to create cgroups)"];
   return exit(Math.min(failed, 1), [
     ...lines,
