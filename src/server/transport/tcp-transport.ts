@@ -50,6 +50,7 @@ import {
 import { Peer, type PeerOwner } from "./peer.ts";
 import { createRejection, peerTlsRequiredMessage } from "./rejection.ts";
 import { RejectionPolicy } from "./rejection-policy.ts";
+import { Renewal } from "./renewal.ts";
 import { SecureLayer } from "./secure.ts";
 
 export interface TcpTransport extends Transport {
@@ -140,10 +141,7 @@ class SocketTransport implements TcpTransport, ConnectionOwner, PeerOwner, Boots
    */
   readonly #unauthenticated = new Map<string, Socket>();
   readonly #secure: SecureLayer | undefined;
-  /**
-   * The time of the last certificate change. Connections opened before that time are replaced, one per tick.
-   */
-  #renewedAtMs = 0;
+  readonly #renewal = new Renewal();
   readonly #noticedAt = new Map<string, number>();
   readonly #foundation: Promise<ClusterEnrollment>;
   #identity: Identity;
@@ -183,7 +181,7 @@ class SocketTransport implements TcpTransport, ConnectionOwner, PeerOwner, Boots
       );
       tls.certificates.follow((certificates) => {
         secure.use(certificates);
-        this.#renewedAtMs = performance.now();
+        this.#renewal.recordChange(certificates, performance.now());
       });
       this.#secure = secure;
     }
@@ -669,9 +667,7 @@ class SocketTransport implements TcpTransport, ConnectionOwner, PeerOwner, Boots
 
   #tick(): void {
     this.#ticks += 1;
-    // Reconnect after a certificate change. This disconnects any member whose CA is no longer trusted.
-    const isOld = (one: Connection): boolean => one.isSecure && one.openedAtMs < this.#renewedAtMs;
-    this.#connections().find(isOld)?.destroy();
+    let longestSilence = 0;
     const version = this.#options.versions.current();
     for (const connection of this.#connections()) {
       // The cluster has moved to a version that the peer's build does not support. When the peer redials, the
@@ -683,10 +679,16 @@ class SocketTransport implements TcpTransport, ConnectionOwner, PeerOwner, Boots
         !connection.isSecure &&
         this.#secure !== undefined &&
         (!this.#isPlainAllowed() || (connection.direction === "out" && peer?.speaksTls === true));
-      const isSilent = connection.countSilence() > this.#timing.silentTicksMax;
+      const silence = connection.countSilence();
+      longestSilence = Math.max(longestSilence, silence);
+      const isSilent = silence > this.#timing.silentTicksMax;
       if (isOutdated || isOverdue || isSilent) connection.destroy();
       else if (connection.direction === "out" && this.#ticks % 2 === 0) connection.ping();
     }
+    // Replace one connection per tick. This disconnects any member whose CA is no longer trusted.
+    const renewedAtMs = this.#renewal.tick(performance.now(), longestSilence * this.#timing.tickMs);
+    const isOld = (one: Connection): boolean => one.isSecure && one.openedAtMs < renewedAtMs;
+    this.#connections().find(isOld)?.destroy();
     for (const peer of this.#peers.values()) this.#maybeWarnInboundOnly(peer);
     this.#maybeEnter();
   }
