@@ -16,7 +16,7 @@ import { handlers } from "./routes/table.ts";
 
 export const dispatch: Dispatch = (context, incoming) => {
   const { options, admission } = context;
-  const { request, match, target, authorization, identify, connection, handler } = incoming;
+  const { request, match, target, authorization, connection, handler } = incoming;
   const { needsConfirmedRead } = authorization;
   const problem = wrongClusterProblem(options, request.headers) ?? authorization.problem;
   if (problem !== undefined) return problem;
@@ -42,10 +42,24 @@ export const dispatch: Dispatch = (context, incoming) => {
   });
   exchange.onEnd(() => admission.releaseSlot(requestClass, owner, connection));
   if (handler !== undefined) exchange.guard(() => handler(exchange));
-  else if (needsConfirmedRead) rejectAfterConfirmedRead(exchange, identify, match);
+  else if (needsConfirmedRead) confirmCaller(exchange, incoming);
   else exchange.guard(() => handle(exchange, incoming));
   return undefined;
 };
+
+/**
+ * Keepalives that waited for an election reach the new leader before it is sure of its tokens. They are served once
+ * it is, because a retry costs time that their leases may not have. Other requests could overtake each other.
+ */
+function confirmCaller(exchange: Exchange, incoming: HandlerRequest): void {
+  const { request, match, identify } = incoming;
+  const serve = (): void => {
+    const problem = validateForRoute(match.id, request);
+    if (problem === undefined) handle(exchange, incoming);
+    else exchange.problem(problem);
+  };
+  rejectAfterConfirmedRead(exchange, identify, match, match.id === "keep-alive" ? serve : undefined);
+}
 
 /** The request must have been validated, because the handler relies on the types of its route. */
 function handle<Id extends NodeRoute>(exchange: Exchange, incoming: HandlerRequest): void {

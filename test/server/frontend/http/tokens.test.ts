@@ -402,6 +402,36 @@ describe("a token", () => {
     await newLeader.server.close();
   });
 
+  it.each([
+    ["is unchanged", 200, {}, undefined],
+    ["is unchanged, but the body is invalid", 422, { seen: "x" }, undefined],
+    ["has other grants", 503, {}, "PUT"],
+    ["was deleted", 401, {}, "DELETE"],
+  ])("that %s gets %i for a keepalive once a new leader serves", async (_, status, body, method) => {
+    const path = `/v1/tokens/renews-${status}`;
+    const grants = (names: string) => ({ grants: [{ role: "acquire", names }] });
+    const token = String((await send(first, "PUT", path, grants("a/"))).body["token"]);
+    const sessionId = await openSession(token);
+    let confirm: (() => void) | undefined;
+    let isServing = false;
+    const node = stubNode({
+      staleView: () => server.node.staleView(),
+      keepAlive: (item, reply) => server.node.keepAlive(item, reply),
+      read: (reply) => (confirm = () => server.node.read(reply)),
+    });
+    Object.defineProperty(node, "isServing", { get: () => isServing });
+    const newLeader = await serve(node, { http: { access: () => securedAccess } });
+    const renewing = newLeader.request("POST", `/v1/sessions/${sessionId}:keepalive`, body, as(token));
+    await until(() => confirm !== undefined);
+
+    if (method !== undefined) await send(first, method, path, method === "PUT" ? grants("b/") : undefined);
+    isServing = true;
+    confirm?.();
+
+    expect((await renewing).status).toBe(status);
+    await newLeader.server.close();
+  });
+
   it("requires a valid name and valid grants", async () => {
     const put = async (name: string, body: object): Promise<number> =>
       (await send(first, "PUT", `/v1/tokens/${name}`, body)).status;
