@@ -128,7 +128,9 @@ export class Member {
 
   /** Runs a command of this member's build with its cluster file. */
   async command(...args: readonly string[]): Promise<void> {
-    await promisify(execFile)(process.execPath, [this.build.program, ...args, "--config", this.#configPath]);
+    const command = [this.build.program, ...args, "--config", this.#configPath];
+    if (this.build.hasOwnSession) await promisify(execFile)("setsid", [process.execPath, ...command]);
+    else await promisify(execFile)(process.execPath, command);
   }
 
   init(...flags: readonly string[]): Promise<void> {

@@ -3,6 +3,24 @@
  * however many threads it has. The controller's session carries all network traffic, so nothing busy may run in it:
  * a pause there is a partition of the whole cluster, which no event allows for.
  */
+import { readFileSync, writeFileSync } from "node:fs";
+import type { Undo } from "../network.ts";
+
+const autogroup = "/proc/self/autogroup";
+
+/**
+ * Gives the controller's session nine times the usual share, if that is permitted. With the usual share, it waits for
+ * a CPU three quarters of the time after an outage, and every message waits with it.
+ */
+export function prioritizeNetwork(): Undo {
+  try {
+    const nice = readFileSync(autogroup, "utf8").trim().split(" ").at(-1) ?? "0";
+    writeFileSync(autogroup, "-10");
+    return () => writeFileSync(autogroup, nice);
+  } catch {
+    return () => {};
+  }
+}
 
 /**
  * Returns a command that runs with a third of the usual share. A process that starts then delays neither the nodes

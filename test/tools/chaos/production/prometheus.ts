@@ -36,6 +36,7 @@ export function startPrometheus(
     ],
   };
   workspace.start("prometheus", [
+    "setsid",
     "prometheus",
     `--config.file=${workspace.write("prometheus.yml", JSON.stringify(config))}`,
     `--storage.tsdb.path=${workspace.path("prometheus")}`,

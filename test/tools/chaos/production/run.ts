@@ -8,6 +8,7 @@ import { formatExit, type Member } from "../members.ts";
 import { Timeline } from "../timeline.ts";
 import * as checks from "./check-ledger.ts";
 import { compareHistory, compareJobs, compareStatistics } from "./check-reports.ts";
+import { prioritizeNetwork } from "./cpu-shares.ts";
 import type { World } from "./events.ts";
 import { LedgerFile } from "./ledger-file.ts";
 import { install, languages, memoryLimitMiB, previousCommit } from "./releases.ts";
@@ -58,6 +59,7 @@ export async function runProfile({
   );
   const file = new LedgerFile(join(workspace.artifacts, "ledger.txt"));
   workspace.defer(() => file.close());
+  workspace.defer(prioritizeNetwork());
   const site = await startSite({ seed, workspace, timeline, previous, candidate });
 
   const violations: World["violations"] = { events: [], missingAlerts: [], falseAlerts: [] };
