@@ -10,11 +10,12 @@ import type { Command, KeepAliveItem } from "../../core/locks/commands.ts";
 import { nextDeadline } from "../../core/locks/expiry.ts";
 import { hasBootstrapped, timeLogIntervalMs } from "../../core/locks/machine.ts";
 import type { KeepAliveOutcome, Outcome } from "../../core/locks/outcomes.ts";
-import type { ClaimChange, LockState } from "../../core/locks/records.ts";
+import type { Claim, ClaimChange, LockState } from "../../core/locks/records.ts";
 import { replicasWithout } from "../../core/raft/configuration.ts";
 import type { Raft } from "../../core/raft/raft.ts";
 import type { LogIndex, ReadReady } from "../../core/raft/types.ts";
 import { type Attachments, type CancelRequest, UndeliveredGrants } from "./attachments.ts";
+import { Cancellations } from "./cancellations.ts";
 import { type ClusterClock, createClusterClock } from "./clock.ts";
 import type { NotLeading, Proposal, ReadReply, Reply, View } from "./contract.ts";
 import { HandOffs } from "./hand-offs.ts";
@@ -83,6 +84,13 @@ export class LeaderTerm {
   readonly #handOffs: HandOffs | undefined;
   readonly #reads = new Reads();
   readonly #undelivered = new UndeliveredGrants();
+  /** Its backlog ends with the term. The next leader cancels those waiters after the grace period. */
+  readonly #cancellations = new Cancellations((claimId, applied) => {
+    this.#queue.add({ kind: "cancel", claimId, fence: undefined }, ({ kind }) => {
+      if (kind === "applied") applied();
+    });
+    this.#deps.requestTurn();
+  });
   /** The total string length of the proposals that are not applied yet. */
   #pendingTextLength = 0;
   #isTimeProposed = false;
@@ -192,7 +200,7 @@ export class LeaderTerm {
   /** Handles a request for this claim that was closed before its response was written. */
   abandon(claimId: string): void {
     const claim = this.#state.claims.get(claimId);
-    if (claim !== undefined) this.#proposeCancel(this.#attachments.abandon(claim));
+    if (claim !== undefined) this.#proposeCancel(claim, this.#attachments.abandon(claim));
   }
 
   #toFailureReply(
@@ -272,9 +280,8 @@ export class LeaderTerm {
     const { settings } = this.#state;
     assert(settings !== undefined, "a serving leader has settings");
     const { disconnectGraceMs } = settings;
-    for (const { id } of this.#attachments.takeUnpolled(this.#host.monotonicMs(), disconnectGraceMs)) {
-      this.#proposeCancel({ claimId: id, fence: undefined });
-    }
+    for (const claim of this.#attachments.takeUnpolled(this.#host.monotonicMs(), disconnectGraceMs))
+      this.#cancellations.add(claim);
     this.#maybeAdvanceTime(now);
     this.#maybeFreeLogSpace();
     this.#maybeRaiseVersion();
@@ -360,15 +367,16 @@ export class LeaderTerm {
     this.#queue.addFirst({ kind: "found", clusterId, firstFence, settings }, () => undefined);
   }
 
-  #proposeCancel(request: CancelRequest | undefined): void {
+  #proposeCancel(claim: Claim, request: CancelRequest | undefined): void {
     if (request === undefined) return;
     const { claimId, fence } = request;
+    // Only a cancel command with a fencing token can release a grant, so only such a command has responses
+    // deferred behind it.
+    if (fence === undefined) return this.#cancellations.add(claim);
     const isResponseWaiting = this.#reads.isAnyReady(this.#state.revision);
-    if (fence !== undefined && !this.#undelivered.add(claimId, isResponseWaiting)) return;
+    if (!this.#undelivered.add(claimId, isResponseWaiting)) return;
     this.#queue.add({ kind: "cancel", claimId, fence }, () => {
-      // Only a cancel command with a fencing token can release a grant, so only such a command has responses
-      // deferred behind it.
-      if (fence !== undefined) this.#undelivered.remove(claimId);
+      this.#undelivered.remove(claimId);
       if (this.#undelivered.isEmpty) this.#flushDeferred();
     });
     this.#deps.requestTurn();
@@ -446,7 +454,8 @@ export class LeaderTerm {
     this.#handOffs?.record(changes);
     this.#pending.settle(index, term, outcome);
     if (index === this.#raft.termStartIndex) this.#startAttachments();
-    for (const change of changes) this.#proposeCancel(this.#attachments.handleChange(change, this.view));
+    for (const change of changes)
+      this.#proposeCancel(change.claim, this.#attachments.handleChange(change, this.view));
     // Each entry handles a limited number of deadlines. If more expired deadlines remain, propose another
     // time entry immediately.
     if (this.isServing) this.#maybeAdvanceTime(this.#state.now);

@@ -267,7 +267,7 @@ export class DriverFixture {
   }
 
   open(sessionId: string, ttlMs = 6_000): ReplyBox<Reply<Outcome>> {
-    const sessionRef = `ref-${sessionId}`.padEnd(16, "0");
+    const sessionRef = `ref-${sessionId}`.padEnd(16, "0").slice(0, 16);
     return this.propose({
       kind: "open-session",
       sessionId,

@@ -355,6 +355,15 @@ export class Exchange<Id extends RouteId = RouteId> {
     });
   }
 
+  /** Calls `respond` immediately or, on a busy node, in the caller's turn. Skips it if the request has ended. */
+  respondInTurn(respond: () => void): void {
+    const handle = (): void => {
+      if (!this.#isOver) this.guard(respond);
+    };
+    const owner = (): string => fairnessKeyOf(this.request.caller);
+    this.context.requestQueue.submit(this.requestClass, { owner, handle, reject: handle });
+  }
+
   /**
    * Calls `then` if every member supports lock machine version `version`, and rejects the request otherwise.
    * A member on an older release would crash on a command from that version, and again on every restart.

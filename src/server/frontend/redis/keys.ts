@@ -7,9 +7,10 @@
 
 import type { RequestClass } from "../../../api/routes.ts";
 import { InvariantError } from "../../../base/assert.ts";
+import { RoundRobinQueue } from "../../../base/round-robin-queue.ts";
 import type { KeyChange } from "../../../core/locks/commands.ts";
 import type { HoldfastNode, View } from "../../node/contract.ts";
-import { byteShares, type FairShare, RoundRobinQueue } from "../listener/fair-share.ts";
+import { byteShares, type FairShare } from "../listener/fair-share.ts";
 import type { OnLimit } from "../listener/limits.ts";
 import { ErrorReply, type RedisReply } from "./reply.ts";
 import { classOfCommand } from "./request-class.ts";

@@ -9,7 +9,8 @@ import type { HandlerRequest } from "../../../../src/server/frontend/handlers/ha
 import type { IncomingRequest } from "../../../../src/server/frontend/handlers/load-shedding/request-queue.ts";
 import { dispatchLocal } from "../../../../src/server/frontend/handlers/local.ts";
 import { sendBackupFrom } from "../../../../src/server/frontend/handlers/routes/backup.ts";
-import { appFor, optionsFor, stubNode } from "./harness.ts";
+import { DriverFixture } from "../../node/harness.ts";
+import { appFor, followerOf, optionsFor, stubNode } from "./harness.ts";
 
 const caller = { grants: [{ role: "admin", names: "*" }] } as const;
 const identify = () => ({ caller });
@@ -63,6 +64,34 @@ it("a confirmed read is redirected if leadership ends while it is queued", () =>
 
   expect(bodies).toMatchObject([{ code: "not-leader" }]);
 });
+
+it.each(["/v1/claims/d", "/v1/sessions/the-session-of-this-test/claims?since=99"])(
+  "a poll of %s waits for its turn when leadership ends",
+  (target) => {
+    const { node, send, queued, bodies } = start();
+    const fixture = new DriverFixture().lead();
+    fixture.open("the-session-of-this-test");
+    for (const id of ["c", "d"]) fixture.acquire("the-session-of-this-test", id, 1_000);
+    fixture.settle();
+    let endTerm = () => {};
+    node.staleView = () => fixture.node.staleView();
+    node.leaderView = node.staleView;
+    node.watchSession = (_id, listener) => {
+      endTerm = () => listener(undefined);
+      return () => {};
+    };
+    node.watchClaim = (id, listener) => node.watchSession(id, () => listener(undefined, node.staleView()));
+    send("GET", target);
+    queued.shift()?.handle();
+
+    node.status = () => followerOf("n2");
+    endTerm();
+    expect(bodies).toEqual([]);
+    queued.shift()?.handle();
+
+    expect(bodies).toMatchObject([{ code: "not-leader" }]);
+  },
+);
 
 it("an in-process request is rejected during shutdown", () => {
   const { context, send, bodies } = start();

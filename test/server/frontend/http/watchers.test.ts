@@ -1,8 +1,9 @@
 /** Tests which watchers are notified of changes and when, using a manual clock. */
 import { describe, expect, it, vi } from "vitest";
+import { RoundRobinQueue } from "../../../../src/base/round-robin-queue.ts";
 import { ByPrefix } from "../../../../src/server/frontend/handlers/watch/by-prefix.ts";
 import { type Watcher, Watchers } from "../../../../src/server/frontend/handlers/watch/watchers.ts";
-import { FairShare, RoundRobinQueue } from "../../../../src/server/frontend/listener/fair-share.ts";
+import { FairShare } from "../../../../src/server/frontend/listener/fair-share.ts";
 import { Changes } from "../../../../src/server/node/change-feed.ts";
 import { Bench } from "../../../core/locks/bench.ts";
 

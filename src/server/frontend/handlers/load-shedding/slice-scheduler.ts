@@ -3,7 +3,7 @@
  * so the jobs never block the event loop for long, and use a bounded share of the node's time regardless of
  * the number of clients. Callers are served round-robin, and each caller's jobs in order.
  */
-import { RoundRobinQueue } from "../../listener/fair-share.ts";
+import { RoundRobinQueue } from "../../../../base/round-robin-queue.ts";
 
 /** Jobs shorter than this need no pause, so listing a small number of locks is never delayed. */
 const shortMs = 0.5;

@@ -224,13 +224,14 @@ function longPoll(
     if (known?.state === "waiting") respond(known, view);
     else exchange.sendUnapplied({ kind: "indeterminate" }, { claimId: id });
   };
-  const stop = node.watchClaim(id, (changed, view) =>
-    exchange.guard(() => {
-      if (changed !== undefined) return respond(changed, view);
-      if (movedKeepsId) return reportId(view);
-      exchange.sendToLeader({ kind: "not-leader", leader: node.status().leader });
-    }),
-  );
+  const stop = node.watchClaim(id, (changed, view) => {
+    if (changed !== undefined) return exchange.guard(() => respond(changed, view));
+    // The term has ended for all waiters at once, and their responses must not delay the election.
+    exchange.respondInTurn(() => {
+      if (movedKeepsId) reportId(node.staleView());
+      else exchange.sendToLeader({ kind: "not-leader", leader: node.status().leader });
+    });
+  });
   // A "still waiting" response must also be confirmed by a quorum. If the claim is granted before the
   // confirmation arrives, the grant is returned instead.
   const recheck = (): void =>

@@ -36,12 +36,12 @@ export function getSessionClaims(exchange: Exchange<"get-session-claims">): void
   };
   exchange.readConfirmed((first) => {
     if (maybeRespond(first, pollMs === 0)) return;
-    const stop = node.watchSession(requestedId, (view) =>
-      exchange.guard(() => {
-        if (view === undefined) exchange.sendToLeader({ kind: "not-leader", leader: node.status().leader });
-        else maybeRespond(view, true);
-      }),
-    );
+    const stop = node.watchSession(requestedId, (view) => {
+      if (view !== undefined) return exchange.guard(() => maybeRespond(view, true));
+      exchange.respondInTurn(() =>
+        exchange.sendToLeader({ kind: "not-leader", leader: node.status().leader }),
+      );
+    });
     // An empty response must also be confirmed by a quorum.
     const cancelTimer = exchange.context.host.after(pollMs, () =>
       exchange.readConfirmed((view) => maybeRespond(view, true)),

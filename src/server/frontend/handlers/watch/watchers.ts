@@ -4,9 +4,10 @@
  * delivery is delayed. Lock operations take priority.
  */
 
+import { RoundRobinQueue } from "../../../../base/round-robin-queue.ts";
 import type { Changes } from "../../../node/change-feed.ts";
 import type { HoldfastNode, NodeStatus } from "../../../node/contract.ts";
-import { FairShare, RoundRobinQueue } from "../../listener/fair-share.ts";
+import { FairShare } from "../../listener/fair-share.ts";
 import { ByPrefix } from "./by-prefix.ts";
 import { ChangeJsonCache } from "./change-json.ts";
 

@@ -1,0 +1,60 @@
+/** Tests that thousands of waiters can leave together without delaying other clients. */
+import { expect, it } from "vitest";
+import { cancellationsInFlightMax } from "../../../src/server/node/cancellations.ts";
+import { DriverFixture } from "./harness.ts";
+
+const waiters = Array.from({ length: 2_000 }, (_, i) => `w${i}`);
+
+function leaderWithWaiters() {
+  const fixture = new DriverFixture({ settings: { disconnectGraceMs: 1_000 } }).lead();
+  fixture.contend(600_000);
+  fixture.open("flood", 600_000);
+  for (const id of waiters) {
+    fixture.acquire("flood", id, 600_000);
+    fixture.settle();
+  }
+  const countEnded = () => waiters.filter((id) => fixture.claimState(id) !== "waiting").length;
+  expect(countEnded()).toBe(0);
+  return { fixture, countEnded };
+}
+
+it.each(["abandon", "recordResponded"] as const)(
+  "a release overtakes the cancellations after %s",
+  (leave) => {
+    const { fixture, countEnded } = leaderWithWaiters();
+    fixture.isDiskSlow = true;
+    for (const id of waiters) fixture.node[leave](id);
+    fixture.pass(1_100);
+
+    let endedBefore = Number.NaN;
+    fixture.propose({ kind: "release", sessionId: "s", claimId: "c" }, () => (endedBefore = countEnded()));
+    fixture.resumeDisk();
+
+    expect(endedBefore).toBe(cancellationsInFlightMax);
+    expect(countEnded()).toBe(waiters.length);
+  },
+);
+
+it("another session's waiter does not wait for the whole backlog", () => {
+  const { fixture, countEnded } = leaderWithWaiters();
+  for (const id of [...waiters, "d"]) fixture.node.abandon(id);
+
+  let endedBefore = Number.NaN;
+  fixture.node.watchSession("s", () => (endedBefore = countEnded()));
+  fixture.settle();
+
+  expect(endedBefore).toBe(cancellationsInFlightMax + 1);
+});
+
+it("a waiter that is granted before its cancellation does not keep the lock", () => {
+  const { fixture } = leaderWithWaiters();
+  fixture.acquire("s", "next", 600_000);
+  fixture.settle();
+  for (const id of waiters) fixture.node.abandon(id);
+
+  fixture.release("s", "d");
+  fixture.release("s", "c");
+  fixture.settle();
+
+  expect(fixture.claimState("next")).toBe("held");
+});
