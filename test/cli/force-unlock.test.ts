@@ -120,6 +120,16 @@ describe("revoke --holder-is-gone", () => {
     expect(await stateOf("hourly")).toBe("delayed");
   });
 
+  it("does not end a hand-back at once if --in asks for a grace period", async () => {
+    await abandon({ lock: "graceful" });
+
+    expect(await vouch("graceful", "--in", "5m")).toMatchObject({
+      code: 64,
+      stderr: expect.stringContaining("omit --in"),
+    });
+    expect(await stateOf("graceful")).toBe("delayed");
+  });
+
   it("is required to end a hand-back", async () => {
     const fence = await abandon({ lock: "kept" });
 

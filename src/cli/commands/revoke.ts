@@ -120,6 +120,10 @@ async function endHandBack(
   { client, name, resource, options, output }: Revocation,
   fence: number,
 ): Promise<void> {
+  if (options.in)
+    throw usageError(
+      `found no hold of "${printable(name)}" that --in could apply to. To end a hand-back now, omit --in`,
+    );
   const path = `/v1/hand-backs/${encodeLockName(name)}:end`;
   const sent = await client.request({ method: "POST", path, body: { fence, reason: options.reason } });
   const response = mustSucceed<EndedHandBackView>(
