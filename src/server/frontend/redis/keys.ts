@@ -193,12 +193,7 @@ export class Keys {
       if (outcome === "keys-changed") return this.#finish(requests, replies);
       const isMoved = outcome === "keys-moved" && tries < triesMax;
       if (requests.length === 1 && !isMoved)
-        return this.#finish(
-          requests,
-          new ErrorReply(
-            "TRYAGAIN write not applied: the keys are contended, the claim limit was reached, or the write is too large",
-          ),
-        );
+        return this.#finish(requests, new ErrorReply(`TRYAGAIN write not applied: ${causeOf(outcome)}`));
       this.#retries.unshift(...requests);
       if (isMoved) return this.#decide(requests.length, tries + 1);
       // A single request may be the cause, so halve the batch size to isolate it.
@@ -243,4 +238,9 @@ export class Keys {
       drop();
     }
   }
+}
+
+function causeOf(outcome: string): string {
+  if (outcome === "overloaded") return "a memory limit was reached; see `holdfast cluster status`";
+  return "the keys are contended, the claim limit was reached, or the write is too large";
 }

@@ -300,3 +300,12 @@ it("an exception while replying drops only that connection", async () => {
 
   expect([await send("SET a 1"), failures, drop.mock.calls.length]).toEqual([ok, [bug], 1]);
 });
+
+it("a write that exceeds the memory budget names that cause", async () => {
+  const { send } = await start(
+    {},
+    { propose: (_, reply) => reply({ kind: "overloaded", reason: "claims" }) },
+  );
+
+  expect(await send("SET a x NX")).toMatchObject({ text: expect.stringMatching(/^TRYAGAIN .*memory limit/) });
+});
