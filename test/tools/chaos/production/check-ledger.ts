@@ -1,5 +1,13 @@
 /** The checks that need only the ledger. Each is pure, and returns its violations. */
-import { type Hold, isOfCrowd, type Ledger, resumeMs, semaphoreCapacity, type Task } from "./ledger.ts";
+import {
+  type Hold,
+  isOfCrowd,
+  isOutage,
+  type Ledger,
+  resumeMs,
+  semaphoreCapacity,
+  type Task,
+} from "./ledger.ts";
 
 export function findConflicts(ledger: Ledger): readonly string[] {
   const holders = new Map<string, readonly Hold[]>();
@@ -61,7 +69,7 @@ export function findLosses(ledger: Ledger): readonly string[] {
  * which no other replica campaigns. Clients of the previous release may wait for their old session to expire.
  */
 export function findSlowRecoveries(ledger: Ledger): readonly string[] {
-  const outages = [...ledger.events.values()].filter(({ impact }) => ["outages", "losses"].includes(impact));
+  const outages = [...ledger.events.values()].filter(({ impact }) => isOutage(impact));
   return outages.flatMap((outage) => {
     const { name, fromMs, toMs } = outage;
     const deadlineMs = toMs + resumeMs;

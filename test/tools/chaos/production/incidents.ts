@@ -140,12 +140,19 @@ export const issuerOutage: ScheduledEvent = {
   name: "issuer-outage",
   // The last JWTs that the nodes can verify expire.
   impact: "outages",
-  run: (world) =>
-    untilAlert(world, ["HoldfastIssuerFailing"], () => {
-      world.site.issuer.isUnreachable = true;
-      world.site.issuer.rotate();
-      return () => (world.site.issuer.isUnreachable = false);
-    }),
+  async run(world) {
+    const { issuer } = world.site;
+    const detail = await untilAlert(world, ["HoldfastIssuerFailing"], () => {
+      issuer.isUnreachable = true;
+      issuer.rotate();
+      return () => (issuer.isUnreachable = false);
+    });
+    // For the applications, the outage lasts until a node retries: within 10 s, unless all nodes hang.
+    const { fetches } = issuer;
+    if (!(await within(25_000, () => issuer.fetches > fetches)))
+      throw new Error("no node fetched the keys again");
+    return detail;
+  },
 };
 
 export const flood: ScheduledEvent = {

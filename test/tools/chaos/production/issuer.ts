@@ -13,6 +13,8 @@ const audience = "production";
 export class Issuer {
   /** While true, the nodes cannot fetch keys. The applications still get JWTs. */
   isUnreachable = false;
+  /** How often the keys have been served. */
+  fetches = 0;
   readonly #workspace: Workspace;
   #url = "";
   #signer = new Signer("key-0");
@@ -28,6 +30,7 @@ export class Issuer {
     const { certificate: cert, key } = issued("issuer");
     const server = createServer({ cert, key }, (request, response) => {
       if (this.isUnreachable) return void response.destroy();
+      if (request.url === "/keys") this.fetches++;
       const keys = this.#published.map(({ jwk }) => jwk);
       response.end(
         JSON.stringify(

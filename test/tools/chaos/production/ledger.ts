@@ -30,6 +30,11 @@ export interface TaskSpec {
 export const impacts = ["none", "timeouts", "outages", "losses"] as const;
 export type Impact = (typeof impacts)[number];
 
+/** Work must resume within `resumeMs` of such an event's end. */
+export function isOutage(impact: Impact): boolean {
+  return impact === "outages" || impact === "losses";
+}
+
 export type ControllerLine =
   | { readonly kind: "tick" }
   | {

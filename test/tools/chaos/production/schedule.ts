@@ -7,7 +7,7 @@ import { pause } from "../../../support/wait.ts";
 import { shuffled } from "../schedule.ts";
 import type { ScheduledEvent, World } from "./events.ts";
 import * as incidents from "./incidents.ts";
-import { resumeMs } from "./ledger.ts";
+import { isOutage, resumeMs } from "./ledger.ts";
 import type { LedgerFile } from "./ledger-file.ts";
 import { outages } from "./outages.ts";
 import { alertsSettleMs } from "./prometheus.ts";
@@ -102,7 +102,7 @@ export async function playSchedule(
     file.write({ kind: "event-ended", id });
     progress(`${name}, ${Math.round((performance.now() - fromMs) / 1_000)} s${detail ? `: ${detail}` : ""}`);
     // The lane's next fault would excuse a slow recovery.
-    if (impact === "outages" || impact === "losses") await pause(resumeMs);
+    if (isOutage(impact)) await pause(resumeMs);
   };
 
   await play(routine.backUp);

@@ -1,23 +1,23 @@
 /** Events in which all nodes are short of CPU time, disk speed or memory. None may cost a lock. */
 import { rmSync, writeFileSync } from "node:fs";
 import { pause } from "../../../support/wait.ts";
-import { sharedDiskDelayPath } from "../members.ts";
+import { type Member, sharedDiskDelayPath } from "../members.ts";
 import type { ScheduledEvent } from "./events.ts";
 import { briefFault, killAll, untilAlert } from "./incidents.ts";
 import { ttlMs } from "./ledger.ts";
 import { checkReady } from "./routine.ts";
+import type { Site } from "./site.ts";
 import { leak } from "./tenant.ts";
 
 export const throttledFailover: ScheduledEvent = {
   name: "throttled-failover",
   impact: "timeouts",
-  async run({ site: { members, longLived, quotas, admin } }) {
-    if ((await members.leader()) === longLived) await admin("cluster", "transfer-leadership");
-    const unthrottle = quotas?.throttle();
+  async run({ site }) {
+    await otherLeader(site);
+    const unthrottle = site.quotas?.throttle();
     try {
       await pause(3_000);
-      const leader = await members.leader();
-      if (leader === longLived) return "no failover, because the long-lived member leads";
+      const leader = await otherLeader(site);
       await pause(ttlMs).then(await killAll([leader]));
       return leader.id;
     } finally {
@@ -25,6 +25,14 @@ export const throttledFailover: ScheduledEvent = {
     }
   },
 };
+
+/** Returns the leader, after moving the leadership away from the member that must not be killed. */
+async function otherLeader({ members, longLived, admin }: Site): Promise<Member> {
+  if ((await members.leader()) === longLived) await admin("cluster", "transfer-leadership");
+  const leader = await members.leader();
+  if (leader === longLived) throw new Error(`${leader.id} still leads after a leadership transfer`);
+  return leader;
+}
 
 export const slowDisks: ScheduledEvent = {
   name: "slow-disks",
