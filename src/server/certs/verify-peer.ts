@@ -8,7 +8,12 @@ import type { TLSSocket } from "node:tls";
 import { type MemberNaming, memberIn } from "./member-name.ts";
 
 export type PeerVerification =
-  | { readonly kind: "member"; readonly name: string; readonly expiresAt: Date }
+  | {
+      readonly kind: "member";
+      readonly name: string;
+      readonly certificate: X509Certificate;
+      readonly expiresAt: Date;
+    }
   | { readonly kind: "refused"; readonly why: string };
 
 /** Verifies the peer of a socket that has completed its handshake. */
@@ -26,7 +31,7 @@ export function verifyPeer(socket: TLSSocket, naming: MemberNaming): PeerVerific
     return rejected(
       `its certificate belongs to cluster ${named.clusterName}, but this cluster is ${clusterName}`,
     );
-  return { kind: "member", name: named.id, expiresAt: new Date(certificate.validTo) };
+  return { kind: "member", name: named.id, certificate, expiresAt: new Date(certificate.validTo) };
 }
 
 function rejected(why: string): PeerVerification {

@@ -4,6 +4,7 @@
  * No message is sent or delivered until both sides have accepted: the dialing side confirms with a ping. A
  * peer with protocol minor version 0 receives messages only on connections that it accepted. The owner decides which peers to accept (`admit`).
  */
+import type { X509Certificate } from "node:crypto";
 import type { Socket } from "node:net";
 import { performance } from "node:perf_hooks";
 import { memberName } from "../../base/identity.ts";
@@ -133,6 +134,11 @@ export class Connection {
   /** The expiration time of the peer's certificate. */
   get certificateExpiresAt(): Date | undefined {
     return this.#proven?.expiresAt;
+  }
+
+  /** The peer's certificate. Undefined without TLS. */
+  get certificate(): X509Certificate | undefined {
+    return this.#proven?.certificate;
   }
 
   /** The peer's HELLO, or undefined if it has not arrived yet. */

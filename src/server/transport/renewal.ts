@@ -1,11 +1,13 @@
 /**
  * Decides when peer connections are replaced after a certificate change. A replacement loses the messages in flight,
  * including proxied keepalives. Just after an outage, leases have no time to spare for that, so it waits, unless the
- * change can exclude a member.
+ * change can exclude the peer.
  */
+import { X509Certificate } from "node:crypto";
+import { buildChain, isIssuedBy } from "../certs/chain.ts";
 import type { NodeCertificates } from "../certs/folder.ts";
-
-type Trust = Pick<NodeCertificates, "ca" | "memberIdentity">;
+import { certificateBlock } from "../certs/pem.ts";
+import type { Connection } from "./connection.ts";
 
 /** How long the cluster is left to recover from a stall. */
 const recoveryMs = 15_000;
@@ -15,31 +17,43 @@ const postponedMsMax = 60_000;
 const stallMs = 3_000;
 
 export class Renewal {
-  #trust: Trust | undefined;
+  #certificates: NodeCertificates | undefined;
   #changedAtMs = Number.NEGATIVE_INFINITY;
-  #restrictedAtMs = Number.NEGATIVE_INFINITY;
+  #identityChangedAtMs = Number.NEGATIVE_INFINITY;
   #stalledAtMs = Number.NEGATIVE_INFINITY;
   #tickedAtMs = Number.POSITIVE_INFINITY;
 
-  recordChange(trust: Trust, nowMs: number): void {
-    if (this.#trust !== undefined && isRestricted(this.#trust, trust)) this.#restrictedAtMs = nowMs;
-    this.#trust = trust;
+  recordChange(certificates: NodeCertificates, nowMs: number): void {
+    if (certificates.memberIdentity !== this.#certificates?.memberIdentity) this.#identityChangedAtMs = nowMs;
+    this.#certificates = certificates;
     this.#changedAtMs = nowMs;
   }
 
-  /**
-   * Returns the time before which a connection must have been opened to be replaced now. `silentMs` is the longest
-   * current silence of any connection.
-   */
-  tick(nowMs: number, silentMs: number): number {
+  /** `silentMs` is the longest current silence of any connection. */
+  tick(nowMs: number, silentMs: number): void {
     if (Math.max(silentMs, nowMs - this.#tickedAtMs) > stallMs) this.#stalledAtMs = nowMs;
     this.#tickedAtMs = nowMs;
-    const dueAtMs = Math.min(this.#stalledAtMs + recoveryMs, this.#changedAtMs + postponedMsMax);
-    return nowMs < dueAtMs ? this.#restrictedAtMs : this.#changedAtMs;
+  }
+
+  /** Returns true if the connection is to be replaced in the current tick. */
+  isDue({ certificate, openedAtMs }: Pick<Connection, "certificate" | "openedAtMs">): boolean {
+    if (!this.#certificates || !certificate || openedAtMs >= this.#changedAtMs) return false;
+    return (
+      this.#tickedAtMs >= Math.min(this.#stalledAtMs + recoveryMs, this.#changedAtMs + postponedMsMax) ||
+      openedAtMs < this.#identityChangedAtMs ||
+      !isTrusted(certificate, this.#certificates)
+    );
   }
 }
 
-function isRestricted(before: Trust, after: Trust): boolean {
-  const authorities = before.ca.split(/(?=-----BEGIN )/);
-  return before.memberIdentity !== after.memberIdentity || authorities.some((pem) => !after.ca.includes(pem));
+/** Returns false for a peer with an intermediate CA that this node lacks, which leaves the decision to a handshake. */
+function isTrusted(peer: X509Certificate, { ca, member }: NodeCertificates): boolean {
+  const trusted = parse(ca);
+  const roots = trusted.filter((one) => isIssuedBy(one, one));
+  const chain = buildChain(peer, [...trusted, ...parse(member.certificate)], roots, new Date());
+  return roots.includes(chain.at(-1) ?? peer);
+}
+
+function parse(pem: string): readonly X509Certificate[] {
+  return (pem.match(certificateBlock) ?? []).map((block) => new X509Certificate(block));
 }

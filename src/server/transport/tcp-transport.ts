@@ -686,9 +686,9 @@ class SocketTransport implements TcpTransport, ConnectionOwner, PeerOwner, Boots
       else if (connection.direction === "out" && this.#ticks % 2 === 0) connection.ping();
     }
     // Replace one connection per tick. This disconnects any member whose CA is no longer trusted.
-    const renewedAtMs = this.#renewal.tick(performance.now(), longestSilence * this.#timing.tickMs);
-    const isOld = (one: Connection): boolean => one.isSecure && one.openedAtMs < renewedAtMs;
-    this.#connections().find(isOld)?.destroy();
+    this.#renewal.tick(performance.now(), longestSilence * this.#timing.tickMs);
+    const due = this.#connections().find((one) => this.#renewal.isDue(one));
+    due?.destroy();
     for (const peer of this.#peers.values()) this.#maybeWarnInboundOnly(peer);
     this.#maybeEnter();
   }

@@ -123,7 +123,10 @@ describe("a connection during its handshake", () => {
 
   it.each([
     [{ kind: "refused", why: "it expired" }, "it expired"],
-    [{ kind: "member", name: "n3", expiresAt: new Date(0) }, "it presented the certificate of n3"],
+    [
+      { kind: "member", name: "n3", certificate: {} as never, expiresAt: new Date(0) },
+      "it presented the certificate of n3",
+    ],
   ] as const)("sends nothing to a peer with the wrong certificate (%#)", async (verification, error) => {
     const { connection, frames, errors } = start("out", true);
     await turn();
