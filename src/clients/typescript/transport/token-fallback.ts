@@ -25,6 +25,7 @@ export class TokenFallback {
   #unverified: UnverifiedToken | undefined;
   /** The token that last stood in for a newer one. */
   #substitute: string | undefined;
+  #newest: string | undefined;
 
   get lastAccepted(): string | undefined {
     return this.#accepted[0];
@@ -33,6 +34,7 @@ export class TokenFallback {
   /** Returns the token to send in place of `newest`. */
   choose(newest: string): string {
     const unverified = this.#unverified;
+    this.#newest = newest;
     if (newest === this.#substitute) this.#substitute = undefined;
     if (unverified?.token !== newest || monotonicMs() >= unverified.atMs + unverified.retryMs) return newest;
     this.#substitute = this.#accepted.find((token) => token !== newest);
@@ -53,12 +55,17 @@ export class TokenFallback {
     if (response.status < 300) this.accept(sent);
     else if (isUnverified(response))
       this.#unverified = { token: sent, response, atMs: monotonicMs(), retryMs };
-    else if (response.status === 401 && sent === this.#substitute && unverified !== undefined) {
+    else if (response.status === 401 && this.#isFallback(sent) && unverified !== undefined) {
       unverified.retryMs = rejectedRetryMs;
       const { status, headers, text } = unverified.response;
       return { status, headers: { ...headers, ...response.headers }, text };
     } else if (response.status === 401 && sent === unverified?.token) unverified.retryMs = 0;
     return response;
+  }
+
+  /** A WebSocket keeps the token of its handshake, so `choose` need not have returned it as a substitute. */
+  #isFallback(sent: string): boolean {
+    return sent === this.#substitute || (sent !== this.#newest && this.#newest === this.#unverified?.token);
   }
 }
 
