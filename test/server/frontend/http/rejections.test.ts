@@ -280,7 +280,7 @@ describe("the poll of a claim with a generated ID", () => {
       return () => undefined;
     };
 
-    const { body } = await send({ watchClaim }, "POST /v1/claims", acquire);
+    const { body } = await send({ watchClaim, staleView: () => view }, "POST /v1/claims", acquire);
 
     expect(body).toMatchObject({ code: "indeterminate", claimId: expect.any(String) });
   });
