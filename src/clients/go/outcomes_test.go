@@ -45,6 +45,9 @@ func TestAStepStartsAfterItsLeaseTimesOut(t *testing.T) {
 	var hasAcquired, hasStarted atomic.Bool
 	server := between(t, func(w http.ResponseWriter, r *http.Request, leader http.Handler) {
 		switch {
+		case r.URL.Path == "/v1/cluster": // After the timeout, the client would switch to a node that it has discovered.
+			http.NotFound(w, r)
+			return
 		case r.URL.Path == "/v1/claims":
 			hasAcquired.Store(true)
 		case r.URL.Path == "/v1/sessions" && hasAcquired.Load():
