@@ -35,7 +35,7 @@ import { Scripts } from "../../../src/server/frontend/redis/scripts.ts";
 import { appliedChangesOf } from "../../../src/server/history/records.ts";
 import type { NodeDriver } from "../../../src/server/node/host.ts";
 import { loadStart, type StartState } from "../../../src/server/node/snapshot-loader.ts";
-import { createInlineMaker } from "../../../src/server/node/snapshot-maker.ts";
+import { createInlineMaker, type SnapshotMaker } from "../../../src/server/node/snapshot-maker.ts";
 import { type RaftStorage, type SnapshotFiles, withWrites } from "../../../src/server/storage/contract.ts";
 import type { PeerStatus } from "../../../src/server/transport/contract.ts";
 import { createTestNode } from "../../../src/testing/node.ts";
@@ -246,7 +246,7 @@ export class SimMember {
       prng: createPrng(seed, `raft ${id} ${boot}`),
       storage: this.#withCrashPoints(storage),
       snapshotFiles,
-      snapshotMaker: createInlineMaker(snapshotFiles),
+      snapshotMaker: createCheckedMaker(snapshotFiles),
       start,
       tickMs,
       clusterId,
@@ -631,4 +631,17 @@ function senderOf(headers: HttpRequestSent["headers"]): Sender {
 /** Returns a member's public URL, whose host is the member's name. */
 export function urlOf(member: string): string {
   return `http://${member.split("@")[0]}`;
+}
+
+/** A restart would reject a snapshot without members, but one rarely happens before the next snapshot. */
+function createCheckedMaker(files: SnapshotFiles): SnapshotMaker {
+  const maker = createInlineMaker(files);
+  return {
+    ...maker,
+    make(job, entries, done) {
+      if (job.header.configuration.configuration.voters.length === 0)
+        throw new Violation("restart-finds-all", `the snapshot at ${job.header.last.index} has no members`);
+      maker.make(job, entries, done);
+    },
+  };
 }
