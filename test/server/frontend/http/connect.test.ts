@@ -2,7 +2,7 @@
  * Tests requests sent as WebSocket frames. The responses are the same as over HTTP and are sent in completion
  * order.
  */
-import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from "vitest";
 import type { NodeStatus, NotLeading } from "../../../../src/server/node/contract.ts";
 import { until } from "../../../support/wait.ts";
 import { expectDocumented } from "./documented.ts";
@@ -104,6 +104,10 @@ describe("a waiting claim over WebSocket", () => {
 
 describe("a WebSocket frame", () => {
   it("may carry several requests, or all responses from one event loop turn", async () => {
+    // A pause of this process would end the request queue's time slice, and with it the turn.
+    const nowMs = performance.now();
+    const clock = vi.spyOn(performance, "now").mockReturnValue(nowMs);
+    onTestFinished(() => clock.mockRestore());
     const before = client.frames.length;
     const list = [2001, 2002, 2003].map((n) => ({ n, method: "GET", path: "/v1/cluster" }));
     client.send(list);
