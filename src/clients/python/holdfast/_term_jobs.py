@@ -64,9 +64,28 @@ class TermJob:
         return task is term._cancelled_leader or term in self._cancelled_with
 
 
+class _Relay(asyncio.Future):  # type: ignore[type-arg]  # Python 3.8 cannot subscript it.
+    """Wakes a task when `future` is done, and reports the task's cancellation.
+
+    A task delegates `cancel()` to the future that it awaits. If that is another task, it may swallow the
+    cancellation, and no CancelledError is thrown into the first.
+    """
+
+    def __init__(self, future: asyncio.Future[Any], on_cancellation: Callable[[], None]) -> None:
+        super().__init__(loop=future.get_loop())
+        self._future = future
+        self._on_cancellation = on_cancellation
+        future._asyncio_future_blocking = False  # Whoever receives a yielded future must reset this.
+        future.add_done_callback(lambda _: self.set_result(None))
+
+    def cancel(self, *args: Any, **kwargs: Any) -> bool:
+        self._on_cancellation()
+        return self._future.cancel(*args, **kwargs)
+
+
 @types.coroutine
 def _observe(work: Awaitable[T], on_cancellation: Callable[[], None]) -> Generator[Any, None, T]:
-    """Like `await work`, but reports each CancelledError that the task throws into it."""
+    """Like `await work`, but reports each cancellation of the current task."""
 
     async def run() -> T:
         return await work
@@ -80,7 +99,10 @@ def _observe(work: Awaitable[T], on_cancellation: Callable[[], None]) -> Generat
             result: T = finished.value
             return result
         try:
-            yield future
+            if asyncio.isfuture(future) and type(future) is not asyncio.Future:  # A plain one always raises.
+                yield from _Relay(future, on_cancellation)
+            else:
+                yield future
             thrown = None
         except BaseException as error:
             thrown = error

@@ -900,6 +900,46 @@ async def test_child_task_that_swallows_its_cancellation_stays_due_before_python
     assert other.once(A, "k", lambda _: None).ran
 
 
+async def test_job_whose_subtask_swallows_the_cancellation_stays_due_before_python_3_11():
+    use_tasks_of_python_3_10()
+    _shutdown._DEFAULT_GRACE_SECONDS = 0
+
+    async def step():
+        h.begin_shutdown(None)
+        with contextlib.suppress(asyncio.CancelledError):
+            await asyncio.Event().wait()
+
+    async def lead(_):
+        await asyncio.gather(h.once_async(A, "k", lambda _: asyncio.create_task(step())))
+
+    with contextlib.suppress(HoldfastError):
+        await h.elect_async(B, lead)
+    assert await h.shutdown_async(None)
+    assert other.once(A, "k", lambda _: None).ran
+
+
+async def test_leaders_job_gets_the_outcomes_of_its_subtasks_before_python_3_11():
+    use_tasks_of_python_3_10()
+
+    async def fail():
+        raise KeyError
+
+    async def work(_):
+        cancelled = asyncio.create_task(asyncio.Event().wait())
+        cancelled.cancel()
+        errors = []
+        for start in (lambda: cancelled, lambda: asyncio.create_task(fail())):
+            try:
+                await start()
+            except (asyncio.CancelledError, KeyError) as error:
+                errors.append(type(error))
+        assert errors == [asyncio.CancelledError, KeyError]
+        assert await asyncio.gather(asyncio.sleep(0, 1), asyncio.sleep(0, 2)) == [1, 2]
+
+    assert (await h.elect_async(B, lambda _: h.once_async(A, "k", work))).ran
+    assert view(A)["note"] == "k"
+
+
 def test_once_passes_only_released_arguments_to_an_overridden_lock():
     class Prefixed(Holdfast):
         def lock(self, name, wait=None, max_hold=None, overdue_after=None):
