@@ -165,6 +165,7 @@ async function showMany(
   const totals = noTotals();
   const note = (more: Totals): void => {
     add(totals, more);
+    for (const { seed, rule } of more.failed) process.stderr.write(`seed ${seed} violates ${rule}\n`);
     if (totals.seeds % 100 === 0) {
       process.stderr.write(`${totals.seeds}${isEndless ? "" : ` of ${count}`} seeds\n`);
     }
