@@ -55,7 +55,7 @@ export function randomCommand(commands: Schema, state: LockState, random: Prng):
 }
 
 function needsHold(tag: string): boolean {
-  return tag.endsWith("-note") || tag === "start-job" || tag === "report-job";
+  return tag.endsWith("-note") || ["start-job", "start-attempt", "report-job"].includes(tag);
 }
 
 function refOf(sessionId: string): string {
@@ -97,6 +97,8 @@ function poolsFor(
   const realms = Array.from(state.tokens?.values() ?? [], realmOf);
   return {
     wallMs: [1_700_000_000_000 + state.now],
+    nextWallMs: [1_700_000_060_000 + state.now],
+    attemptId: [`attempt-of-${claim?.id}`],
     sessionId: [sessionId],
     sessionRef: [refOf(sessionId)],
     createdWallMs: [session?.createdWallMs ?? 0],

@@ -11,7 +11,7 @@ import { recordHistory } from "./record-history.ts";
 import { backupPath, type History, type RecordedSnapshot, writeRecording } from "./recording.ts";
 import { loadRelease, type Release } from "./release.ts";
 
-const seedsMax = 500;
+const seedsMax = 3_000;
 
 async function record(commit: string): Promise<void> {
   const folder = checkOut(commit);
@@ -41,6 +41,8 @@ function isWritten(feature: string, { newestVersion }: Release): boolean {
   if (feature === "record(note).isProgress=false") return false;
   // A skipped run is not added to the job's record.
   if (feature === "record(job).runs[].outcome=skipped") return false;
+  // An error's text is kept only in the job's record.
+  if (feature === "record(report).report.error:string") return false;
   return newestVersion > 1 || !feature.startsWith("command(raise-version)");
 }
 
