@@ -165,6 +165,8 @@ describe("a follower", () => {
     controller.abort();
 
     await expect(pending).rejects.toThrow("aborted");
+    // A poll that overtook the disconnect would keep the claim waiting.
+    await until(async () => (await queueLengthOf("abandoned")) === 0);
     expect((await send("GET /v1/claims/abandoned")).body).toMatchObject({ reason: "cancelled" });
   });
 
