@@ -160,4 +160,19 @@ describe("findGrowth", () => {
       expect(check((second) => 20 + second / 30)).toHaveLength(1);
     },
   );
+
+  it.each([
+    [120, 20, 0],
+    [120, 40, 1],
+    [600, 20, 1],
+  ])("a process of %i s that ends with %i more descriptors has %i findings", (length, extra, findings) => {
+    const samples = Array.from({ length }, (_, second) => ({
+      memoryMiB: 1,
+      threads: 1,
+      descriptors: second < length * 0.75 ? 20 : 20 + extra,
+      diskMiB: 1,
+    }));
+
+    expect(findGrowth(new Map([["go", samples]]))).toHaveLength(findings);
+  });
 });

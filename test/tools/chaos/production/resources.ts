@@ -37,18 +37,27 @@ export function totalMemoryMiB(pid: number | undefined): number {
   return (pid ? processTreeOf(pid) : []).reduce((sum, each) => sum + (usageOf(each)?.memoryMiB ?? 0), 0);
 }
 
+interface Baseline {
+  readonly before: number;
+  readonly hasCrowd: boolean;
+  readonly isBrief: boolean;
+}
+
+const briefSamplesMax = 300;
+
 /**
  * How long a process must run to be judged, and by how much it may grow. Heaps take minutes to warm up, and a
  * node that becomes the leader takes over the clients' connections. After an outage, each client of the crowd keeps
- * about two more idle connections. The history takes most of an hour to fill.
+ * about two more idle connections. A process that lives only minutes may see its first outage at its end, when the
+ * extra threads and connections have not timed out yet. The history takes most of an hour to fill.
  */
 const limits = [
-  { field: "memoryMiB", samplesMin: 900, growthMax: (before: number) => 8 + 0.1 * before },
-  { field: "threads", samplesMin: 90, growthMax: () => 8 },
+  { field: "memoryMiB", samplesMin: 900, growthMax: ({ before }: Baseline) => 8 + 0.1 * before },
+  { field: "threads", samplesMin: 90, growthMax: ({ isBrief }: Baseline) => (isBrief ? 16 : 8) },
   {
     field: "descriptors",
     samplesMin: 90,
-    growthMax: (_: number, hasCrowd: boolean) => (hasCrowd ? 240 : 16),
+    growthMax: ({ hasCrowd, isBrief }: Baseline) => (hasCrowd ? 240 : isBrief ? 32 : 16),
   },
   { field: "diskMiB", samplesMin: 6_000, growthMax: () => 8 },
 ] as const;
@@ -61,7 +70,8 @@ export function findGrowth(series: ReadonlyMap<string, readonly Usage[]>): reado
       const values = samples.map((sample) => sample[field]);
       const before = Math.max(...values.slice(0, values.length / 2));
       const after = Math.min(...values.slice(-values.length / 8));
-      return after - before > growthMax(before, /^(node|crowd) /.test(name))
+      const hasCrowd = /^(node|crowd) /.test(name);
+      return after - before > growthMax({ before, hasCrowd, isBrief: samples.length <= briefSamplesMax })
         ? `${name}: ${field} grew from ${before} to ${after}`
         : [];
     }),
