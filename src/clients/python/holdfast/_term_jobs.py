@@ -75,7 +75,7 @@ class _Relay(asyncio.Future):  # type: ignore[type-arg]  # Python 3.8 cannot sub
         super().__init__(loop=future.get_loop())
         self._future = future
         self._on_cancellation = on_cancellation
-        future._asyncio_future_blocking = False  # Whoever receives a yielded future must reset this.
+        future._asyncio_future_blocking = False  # The receiver of a yielded future must reset this.
         future.add_done_callback(lambda _: self.set_result(None))
 
     def cancel(self, *args: Any, **kwargs: Any) -> bool:
