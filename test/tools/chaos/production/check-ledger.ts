@@ -1,12 +1,14 @@
 /** The checks that need only the ledger. Each is pure, and returns its violations. */
 import {
   type Hold,
+  type Instance,
   isOfCrowd,
   isOutage,
   type Ledger,
   resumeMs,
   semaphoreCapacity,
   type Task,
+  ttlMs,
 } from "./ledger.ts";
 
 export function findConflicts(ledger: Ledger): readonly string[] {
@@ -56,12 +58,26 @@ export function findLosses(ledger: Ledger): readonly string[] {
     const expectedFrom = instance.killed ?? (form === "elect" ? instance.stopping : undefined);
     const signals = holds.flatMap(({ end }) => (end?.state === "signaled" ? end : []));
     const loss = [...signals, ...(result?.code === "lock-lost" ? [result] : [])].find(
-      ({ line, ms }) => line < (expectedFrom?.line ?? Infinity) && !ledger.explainsLoss(ms),
+      ({ line, ms }) =>
+        line < (expectedFrom?.line ?? Infinity) &&
+        !ledger.explainsLoss(ms) &&
+        !(isFirstLeaseOfPrevious(instance, ms) && ledger.allows("outages", ms)),
     );
     return loss === undefined || ending === "hang"
       ? []
       : `${ledger.describe(task, loss)}: ${loss.detail || result?.detail}`;
   });
+}
+
+/** Time to start a process and open its session, and then one lease. */
+const firstLeaseMsMax = ttlMs + 3_000;
+
+/**
+ * The TypeScript library of 0.5.0 renews nothing until its renewal thread has started, so an outage can count from the
+ * start of its session (docs/guides/choosing-a-ttl.md).
+ */
+function isFirstLeaseOfPrevious({ isPrevious, replica, started }: Instance, ms: number): boolean {
+  return isPrevious && replica.startsWith("typescript") && ms - started.ms <= firstLeaseMsMax;
 }
 
 /**

@@ -5,7 +5,7 @@ import { Ledger } from "./ledger.ts";
 import { findGrowth } from "./resources.ts";
 
 /** `1 once` starts the instance `1` and sends it task 1. Tasks use one name, except with `other`. A line takes one second. */
-function ledgerOf(script: string) {
+function ledgerOf(script: string, instance = {}) {
   const ledger = new Ledger();
   let ms = 0;
   const add = (line: object) => ledger.add(JSON.stringify({ ...line, ms: (ms += 1_000) }));
@@ -18,7 +18,7 @@ function ledgerOf(script: string) {
     else if (["stopping", "killed", "exited"].includes(word)) add({ kind: word, id });
     else if (["begin", "end", "result"].includes(word)) ledger.add(line);
     else {
-      add({ kind: "started", id, replica: id, token: "app", isPrevious: false });
+      add({ kind: "started", id, replica: id, token: "app", isPrevious: false, ...instance });
       add({
         kind: "task",
         id: Number(id),
@@ -88,6 +88,21 @@ describe("the ledger's checks", () => {
   ] as const)("%s finds %i in: %s", (check, count, script) => {
     expect({ ...checks }[check](ledgerOf(script))).toHaveLength(count);
   });
+
+  it.each([
+    [0, "typescript-external", true, "event outages"],
+    [1, "typescript-external", false, "event outages"],
+    [1, "python", true, "event outages"],
+    [1, "typescript", true, "event timeouts"],
+    [1, "typescript", true, "event outages; later"],
+  ])(
+    "find %i losses of a new %s application (previous release: %s) after: %s",
+    (count, replica, isPrevious, events) => {
+      const ledger = ledgerOf(`${held("elect")}; ${events}; 1 end signaled`, { replica, isPrevious });
+
+      expect(checks.findLosses(ledger)).toHaveLength(count);
+    },
+  );
 });
 
 describe("the comparisons with the ledger", () => {

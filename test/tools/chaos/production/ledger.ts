@@ -56,6 +56,7 @@ export interface Instance {
   readonly token: string | undefined;
   /** True if it uses the release that the run upgrades from. */
   readonly isPrevious: boolean;
+  readonly started: Point;
   stopping?: Point;
   killed?: Point;
   exited?: Point;
@@ -135,7 +136,7 @@ export class Ledger {
       case "tick":
         break;
       case "started":
-        this.instances.set(line.id, line);
+        this.instances.set(line.id, { ...line, started: at });
         break;
       case "stopping":
       case "killed":
