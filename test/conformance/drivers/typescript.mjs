@@ -117,8 +117,12 @@ const operations = {
   shutdown: async ({ timeoutMs }) => ({ drained: await holdfast.shutdown({ timeoutMs }) }),
   holders: async ({ name }) => ({ labels: (await holdfast.holders(name)).map(({ label }) => label) }),
   revocation: ({ hold }) => ({ reason: holds.get(hold).revocation?.reason ?? null }),
-  // The renewal thread dies without a word.
-  break: async () => void (await renewalThread.removeAllListeners("exit").terminate()),
+  // The renewal thread exits unnoticed.
+  async break() {
+    // The main thread renews until that thread has started. This rejection makes the client wait for one of its renewals.
+    await holdfast.lock([{ semaphore: "missing", permits: 1 }]).catch(() => undefined);
+    await renewalThread.removeAllListeners("exit").terminate();
+  },
   repair: () => undefined,
   once: ({ name, key }) => holdfast.once(name, key, () => undefined),
   elect: ({ id, name, value }) =>
