@@ -9,8 +9,6 @@ import type { Site } from "./site.ts";
 
 /** The outage that a holder survives includes the election and the reconnection. */
 const shortMsMax = survivedMs - 1_500;
-/** The time that the nodes need to drain their accept queues after it. */
-const recoveryMs = 2_000;
 
 const faults: Readonly<Record<string, (site: Site) => Undo>> = {
   "hang-all": ({ members }) => hang(members.all),
@@ -39,14 +37,8 @@ const quorumLost: ScheduledEvent = {
 const shortOutages: readonly ScheduledEvent[] = Object.entries(faults).map(([name, inject]) => ({
   name: `short-${name}`,
   impact: "outages",
-  run({ site }, random) {
-    const durationMs = random.between(shortMsMax - 2_000, shortMsMax);
-    const undo = inject(site);
-    return pause(durationMs).then(() => {
-      site.quotas?.prioritize(recoveryMs);
-      undo();
-    });
-  },
+  isCpuBound: true,
+  run: ({ site }, random) => pause(random.between(shortMsMax - 2_000, shortMsMax)).then(inject(site)),
 }));
 
 /** Each ends with its fault, so that the time that the nodes need to recover counts against `resumeMs`. */

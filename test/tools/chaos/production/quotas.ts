@@ -6,11 +6,6 @@ import { type Workspace, within } from "./workspace.ts";
 
 /** What the Helm chart requests, and a quota that leaves the leader little to spare. */
 const millicores = { usual: 1_000, throttled: 400 };
-/**
- * A node's share of the saturated machine. With less than the usual weight, the applications would leave it far less
- * than its quota. With the higher weight all the time, the nodes would starve the applications instead.
- */
-const weights = { usual: 2, recovering: 8 };
 
 export function canSetQuotas(): boolean {
   try {
@@ -30,7 +25,6 @@ export class NodeQuotas {
   readonly #workspace: Workspace;
   readonly #quotas: Quota[] = [];
   #millicores = millicores.usual;
-  #recoveryEndMs = 0;
 
   /** Create this before the members, because a cgroup can be removed only after its processes have exited. */
   constructor(workspace: Workspace) {
@@ -43,24 +37,17 @@ export class NodeQuotas {
   /** Also covers the member's later processes. */
   add({ node }: Member): void {
     const quota = new Quota();
+    // Otherwise the applications would leave a node far less than its quota.
+    quota.setWeight(2);
     this.#quotas.push(quota);
     let applied = "";
-    let weight = 0;
     this.#workspace.every(100, () => {
-      const wantedWeight = performance.now() < this.#recoveryEndMs ? weights.recovering : weights.usual;
-      if (wantedWeight !== weight) quota.setWeight(wantedWeight);
-      weight = wantedWeight;
       const wanted = `${node.pid} ${this.#millicores}`;
       // Each write refills the quota.
       if (wanted === applied || node.pid === undefined || !node.isRunning) return;
       quota.apply(node.pid, this.#millicores);
       applied = wanted;
     });
-  }
-
-  /** Gives the nodes more of their quota while all hosts are busy at once, as they are after an outage. */
-  prioritize(durationMs: number): void {
-    this.#recoveryEndMs = performance.now() + durationMs;
   }
 
   throttle(): Undo {

@@ -50,6 +50,7 @@ export const upgradeClients: ScheduledEvent = {
 export const deploy: ScheduledEvent = {
   name: "deploy",
   impact: "none",
+  isCpuBound: true,
   async run({ site, replicas }, random) {
     const deploys = replicas
       .filter(({ options }) => !options.isLongLived)

@@ -2,6 +2,7 @@
  * Plays the events. The lanes run concurrently, each repeating its events in a seeded order. All events that take
  * a member out share one lane, so only an outage ever affects two members.
  */
+import { availableParallelism } from "node:os";
 import { createPrng, type Prng } from "../../../../src/base/prng.ts";
 import { pause } from "../../../support/wait.ts";
 import { shuffled } from "../schedule.ts";
@@ -104,6 +105,12 @@ export async function playSchedule(
     // The lane's next fault would excuse a slow recovery.
     if (isOutage(impact)) await pause(resumeMs);
   };
+  let lastCpuBound = Promise.resolve();
+  const playInTurn = (event: ScheduledEvent, random: Prng): Promise<void> => {
+    if (!event.isCpuBound || availableParallelism() > 2) return play(event, random);
+    lastCpuBound = lastCpuBound.then(() => play(event, random));
+    return lastCpuBound;
+  };
 
   await play(routine.backUp);
   await pause(5_000);
@@ -128,7 +135,7 @@ export async function playSchedule(
         if (performance.now() > untilMs) return;
         count++;
         if (queue.length === 0) queue.push(...shuffled(events, random));
-        for (const event of queue.splice(0, 1)) await play(event, stream);
+        for (const event of queue.splice(0, 1)) await playInTurn(event, stream);
       }
     };
   });
