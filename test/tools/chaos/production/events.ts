@@ -18,8 +18,6 @@ export interface World {
 export interface ScheduledEvent {
   readonly name: string;
   readonly impact: Impact;
-  /** The event, or the recovery from it, keeps many hosts busy at once. On two cores, such events never overlap. */
-  readonly isCpuBound?: boolean;
   /** Undoes its faults before it settles. It may resolve with a description. A rejection fails the run. */
   run(world: World, random: Prng): Promise<unknown>;
 }

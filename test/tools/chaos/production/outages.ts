@@ -37,7 +37,6 @@ const quorumLost: ScheduledEvent = {
 const shortOutages: readonly ScheduledEvent[] = Object.entries(faults).map(([name, inject]) => ({
   name: `short-${name}`,
   impact: "outages",
-  isCpuBound: true,
   run: ({ site }, random) => pause(random.between(shortMsMax - 2_000, shortMsMax)).then(inject(site)),
 }));
 

@@ -50,7 +50,6 @@ export const upgradeClients: ScheduledEvent = {
 export const deploy: ScheduledEvent = {
   name: "deploy",
   impact: "none",
-  isCpuBound: true,
   async run({ site, replicas }, random) {
     const deploys = replicas
       .filter(({ options }) => !options.isLongLived)

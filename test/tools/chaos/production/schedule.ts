@@ -14,6 +14,7 @@ import { outages } from "./outages.ts";
 import { alertsSettleMs } from "./prometheus.ts";
 import * as routine from "./routine.ts";
 import * as shortages from "./shortages.ts";
+import { withSpacing } from "./spacing.ts";
 
 const lanes: readonly { readonly events: readonly ScheduledEvent[]; readonly pauseMs: number }[] = [
   {
@@ -105,12 +106,6 @@ export async function playSchedule(
     // The lane's next fault would excuse a slow recovery.
     if (isOutage(impact)) await pause(resumeMs);
   };
-  let lastCpuBound = Promise.resolve();
-  const playInTurn = (event: ScheduledEvent, random: Prng): Promise<void> => {
-    if (!event.isCpuBound || availableParallelism() > 2) return play(event, random);
-    lastCpuBound = lastCpuBound.then(() => play(event, random));
-    return lastCpuBound;
-  };
 
   await play(routine.backUp);
   await pause(5_000);
@@ -122,6 +117,7 @@ export async function playSchedule(
   await Promise.all([play(routine.upgradeClients), play(routine.backUp)]);
   await world.workload.startAfterUpgrade();
 
+  const playInLane = availableParallelism() > 2 ? play : withSpacing(play);
   const players = lanes.map(({ events: all, pauseMs }, i) => {
     const events = all.filter(({ name }) => names.includes(name));
     const random = streamOf(`lane ${i}`);
@@ -135,7 +131,7 @@ export async function playSchedule(
         if (performance.now() > untilMs) return;
         count++;
         if (queue.length === 0) queue.push(...shuffled(events, random));
-        for (const event of queue.splice(0, 1)) await playInTurn(event, stream);
+        for (const event of queue.splice(0, 1)) await playInLane(event, stream);
       }
     };
   });
