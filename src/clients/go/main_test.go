@@ -44,12 +44,12 @@ func runWithNode(m *testing.M) error {
 	for _, name := range []string{"HOLDFAST_CA", "HOLDFAST_TOKEN", "HOLDFAST_TOKEN_FILE"} {
 		os.Unsetenv(name)
 	}
-	address := freeAddress()
+	address := freeAddress(firstHTTPPort)
 	os.Setenv("HOLDFAST_ENDPOINTS", "http://"+address)
 	config := fmt.Sprintf(`clusterName: test
 members: [{ id: n1, peer: %q, http: %q }]
 security: { tls: tls, plain: true, anonymous: admin }
-`, freeAddress(), address)
+`, freeAddress(firstPeerPort), address)
 	if err := os.WriteFile(filepath.Join(clusterDirectory, "cluster.yaml"), []byte(config), 0o600); err != nil {
 		return err
 	}
@@ -82,10 +82,17 @@ security: { tls: tls, plain: true, anonymous: admin }
 	return nil
 }
 
-// freeAddress chooses below the ephemeral range, where no outgoing connection can take the port before the node binds it.
-func freeAddress() string {
+// The node binds its ports seconds after they are chosen. These ranges lie above those of holdfasttest and test/support/ports.ts, and
+// below the ephemeral range, so that neither their clusters nor an outgoing connection can take a port in between.
+const (
+	portsPerRange = 350
+	firstHTTPPort = 32_050
+	firstPeerPort = firstHTTPPort + portsPerRange
+)
+
+func freeAddress(firstPort int) string {
 	for {
-		address := fmt.Sprintf("127.0.0.1:%d", 10_000+rand.Intn(20_000))
+		address := fmt.Sprintf("127.0.0.1:%d", firstPort+rand.Intn(portsPerRange))
 		if listener, err := net.Listen("tcp", address); err == nil && listener.Close() == nil {
 			return address
 		}
