@@ -5,11 +5,16 @@ import { root } from "../support/root.ts";
 import { nodeDriver } from "./clients.ts";
 import type { DriverCommand } from "./driver.ts";
 
-export interface SeededBug {
-  readonly name: string;
+interface Edit {
   /** A module of `dist/clients/typescript`. */
   readonly file: string;
   readonly change: readonly [from: string, to: string];
+}
+
+export interface SeededBug extends Edit {
+  readonly name: string;
+  /** The same bug in a second module, which could otherwise mask it. */
+  readonly also?: Edit;
   /** A part of the scenario's title. */
   readonly scenario: string;
   readonly failure: RegExp;
@@ -52,6 +57,11 @@ export const seededBugs: readonly SeededBug[] = [
     name: "does not count the time during which it was paused",
     file: "transport/elapsed.js",
     change: ["baseElapsedMs + stepMs", "baseElapsedMs + Math.min(stepMs, 1_500)"],
+    // The age of a report from the renewal thread would reveal the pause.
+    also: {
+      file: "transport/host-clock.js",
+      change: ["return Math.max(", "return to.monotonicMs - from.monotonicMs > 1_500 ? 1_500 : Math.max("],
+    },
     scenario: "right after a pause",
     failure: twoHolders,
   },
@@ -155,10 +165,14 @@ export function driverWithBug(bug: SeededBug): DriverCommand {
   rmSync(copy, { recursive: true, force: true });
   for (const part of ["index.js", "api", "base", "clients/typescript"])
     cpSync(join(root, "dist", part), join(copy, part), { recursive: true });
-  const path = join(copy, "clients/typescript", bug.file);
-  const text = readFileSync(path, "utf8");
-  const [from, to] = bug.change;
-  if (text.split(from).length !== 2) throw new Error(`${bug.file} must contain "${from}" exactly once`);
-  writeFileSync(path, text.replace(from, to));
+  applyEdit(copy, bug);
+  if (bug.also !== undefined) applyEdit(copy, bug.also);
   return { ...nodeDriver("typescript.mjs"), environment: { CONFORMANCE_LIBRARY: join(copy, "index.js") } };
+}
+
+function applyEdit(copy: string, { file, change: [from, to] }: Edit): void {
+  const path = join(copy, "clients/typescript", file);
+  const text = readFileSync(path, "utf8");
+  if (text.split(from).length !== 2) throw new Error(`${file} must contain "${from}" exactly once`);
+  writeFileSync(path, text.replace(from, to));
 }
