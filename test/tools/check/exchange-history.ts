@@ -65,6 +65,7 @@ export class ExchangeHistory {
   readonly #fenceOf = new Map<string, number>();
   /** Callbacks that mark a note as written, keyed by the note's text. */
   readonly #notes = new Map<string, () => void>();
+  #endedSessionId: string | undefined;
 
   constructor(options: ExchangeHistoryOptions) {
     this.#o = options;
@@ -76,6 +77,11 @@ export class ExchangeHistory {
 
   get sessionRef(): string | undefined {
     return [...this.#sessions.values()].at(-1);
+  }
+
+  /** The last session whose end the cluster has reported. */
+  get endedSessionId(): string | undefined {
+    return this.#endedSessionId;
   }
 
   sessionOf(claimId: string): string {
@@ -207,7 +213,9 @@ export class ExchangeHistory {
   #handleSessionEnd(sessionId: string, { reason }: SessionEndedResult): void {
     const ref = this.#sessions.get(sessionId);
     this.#sessions.delete(sessionId);
-    if (ref !== undefined) this.#o.recorder?.sessionEndReported(ref, reason === "unknown");
+    if (ref === undefined) return;
+    this.#endedSessionId = sessionId;
+    this.#o.recorder?.sessionEndReported(ref, reason === "unknown");
   }
 
   #acquireHandler(claimId: string, pending: PendingOperation): ResponseHandler {
