@@ -2,20 +2,16 @@
  * Gives each member a dedicated disk: an ext4 image on a loop device. The disk can fill up or lose power
  * without affecting the rest of the machine. This module probes whether the machine supports such disks and,
  * if not, reports why. It unmounts only the disks that it mounted.
+ *
+ * Disk operations take up to seconds, and must not block: this process also carries all network traffic, so a pause
+ * would partition the whole cluster.
  */
-import { spawnSync } from "node:child_process";
-import {
-  closeSync,
-  existsSync,
-  mkdirSync,
-  mkdtempSync,
-  openSync,
-  rmSync,
-  truncateSync,
-  writeSync,
-} from "node:fs";
+import { execFile } from "node:child_process";
+import { closeSync, existsSync, mkdirSync, mkdtempSync, openSync, rmSync, truncateSync } from "node:fs";
+import { open, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { pause } from "../../support/wait.ts";
 
 export interface DiskCapability {
   /** The reason that the capability is unavailable, or undefined if it is available. */
@@ -32,7 +28,7 @@ export interface DiskCapabilities {
 const bytes = 256 * 1024 * 1024;
 
 /** Probes both capabilities on a small disk. */
-export function probeDisks(): DiskCapabilities {
+export async function probeDisks(): Promise<DiskCapabilities> {
   const unsupported = (missing: string): DiskCapabilities => ({ mount: { missing }, cut: { missing } });
   if (process.platform !== "linux")
     return unsupported(`loop mounts are supported only on Linux, not on ${process.platform}`);
@@ -40,9 +36,9 @@ export function probeDisks(): DiskCapabilities {
   const directory = mkdtempSync(join(tmpdir(), "holdfast-disk-"));
   let disk: Disk | undefined;
   try {
-    disk = Disk.mount(join(directory, "probe"), 16 * 1024 * 1024);
-    disk.cutPower();
-    disk.restorePower();
+    disk = await Disk.mount(join(directory, "probe"), 16 * 1024 * 1024);
+    await disk.cutPower();
+    await disk.restorePower();
     return { mount: { missing: undefined }, cut: { missing: undefined } };
   } catch (error) {
     const reason = error instanceof Error ? error.message : String(error);
@@ -50,7 +46,7 @@ export function probeDisks(): DiskCapabilities {
       ? unsupported(reason)
       : { mount: { missing: undefined }, cut: { missing: reason } };
   } finally {
-    disk?.unmount();
+    await disk?.unmount();
     rmSync(directory, { recursive: true, force: true });
   }
 }
@@ -66,58 +62,61 @@ export class Disk {
   }
 
   /** Throws an error that gives the reason if this machine cannot mount a disk. */
-  static mount(path: string, size = bytes): Disk {
+  static async mount(path: string, size = bytes): Promise<Disk> {
     const disk = new Disk(path, `${path}.img`);
     mkdirSync(path);
     closeSync(openSync(disk.#image, "w"));
     truncateSync(disk.#image, size);
     // Reserve no blocks for root, so that a full disk is full for every user.
-    run("mkfs.ext4", ["-q", "-F", "-m", "0", disk.#image]);
-    disk.#mount();
+    await run("mkfs.ext4", ["-q", "-F", "-m", "0", disk.#image]);
+    await disk.#mount();
     return disk;
   }
 
-  #mount(): void {
-    run("mount", ["-o", "loop", this.#image, this.path]);
+  async #mount(): Promise<void> {
+    await run("mount", ["-o", "loop", this.#image, this.path]);
     this.#isMounted = true;
   }
 
   /** Fills the disk completely. */
-  fill(): void {
-    const file = openSync(join(this.path, "ballast"), "w");
+  async fill(): Promise<void> {
+    const path = join(this.path, "ballast");
+    // This fails, but keeps the blocks that it got. Writing them all would take the nodes' CPU time.
+    await succeeds("fallocate", ["-l", String(bytes), path]);
+    const file = await open(path, "a");
     try {
       // Reduce the write size step by step to a single byte, so that the last free block is filled too.
       for (let size = 1024 * 1024; size >= 1; ) {
         try {
-          writeSync(file, Buffer.alloc(size, 0x5a));
+          await file.write(Buffer.alloc(size, 0x5a));
         } catch (error) {
           if ((error as NodeJS.ErrnoException).code !== "ENOSPC") throw error;
           size = Math.floor(size / 4);
         }
       }
     } finally {
-      closeSync(file);
+      await file.close();
     }
   }
 
-  free(): void {
-    rmSync(join(this.path, "ballast"), { force: true });
+  async free(): Promise<void> {
+    await rm(join(this.path, "ballast"), { force: true });
   }
 
   /** Simulates a power cut: no further writes reach the disk, and unsynced data is lost. */
-  cutPower(): void {
-    if (cutters.some((cut) => cut(this.path))) return;
+  async cutPower(): Promise<void> {
+    for (const cut of cutters) if (await cut(this.path)) return;
     throw new Error("cannot shut down the file system: xfs_io, perl and python3 all failed");
   }
 
   /** Remounts the disk. Every process that used it must have exited. */
-  restorePower(): void {
-    this.#unmountNow();
-    this.#mount();
+  async restorePower(): Promise<void> {
+    await this.#unmountNow();
+    await this.#mount();
   }
 
-  unmount(): void {
-    if (this.#isMounted) this.#unmountNow();
+  async unmount(): Promise<void> {
+    if (this.#isMounted) await this.#unmountNow();
     rmSync(this.#image, { force: true });
   }
 
@@ -125,14 +124,14 @@ export class Disk {
    * Retries, because a killed node's snapshot process may still be using the disk. That process is expected
    * to exit on its own shortly.
    */
-  #unmountNow(): void {
+  async #unmountNow(): Promise<void> {
     for (const until = performance.now() + orphanExitMsMax; this.#isMounted; ) {
       try {
-        run("umount", [this.path]);
+        await run("umount", [this.path]);
         this.#isMounted = false;
       } catch (error) {
         if (performance.now() > until) throw error;
-        run("sleep", ["0.1"]);
+        await pause(100);
       }
     }
   }
@@ -142,15 +141,15 @@ export class Disk {
 const orphanExitMsMax = 10_000;
 
 /** Unmounts a disk that a crashed run left mounted. Throws if the disk is in use. */
-export function unmountStale(path: string): void {
-  run("umount", [path]);
+export async function unmountStale(path: string): Promise<void> {
+  await run("umount", [path]);
 }
 
 /**
  * FS_IOC_SHUTDOWN with "no log flush" (2). Like a power cut, this request discards unwritten journal data.
  */
 const shutdownRequest = 0x8004587d;
-const cutters: readonly ((path: string) => boolean)[] = [
+const cutters: readonly ((path: string) => Promise<boolean>)[] = [
   (path) => succeeds("xfs_io", ["-x", "-c", "shutdown", path]),
   (path) =>
     succeeds("perl", [
@@ -175,12 +174,16 @@ function anyFileIn(path: string): string {
   return file;
 }
 
-function succeeds(command: string, args: readonly string[]): boolean {
-  return spawnSync(command, args, { stdio: "ignore" }).status === 0;
+function succeeds(command: string, args: readonly string[]): Promise<boolean> {
+  return new Promise((resolve) => execFile(command, args, (error) => resolve(error === null)));
 }
 
-function run(command: string, args: readonly string[]): void {
-  const { status, error, stderr } = spawnSync(command, args, { encoding: "utf8" });
-  if (error !== undefined) throw new Error(`${command}: ${error.message}`);
-  if (status !== 0) throw new Error(`${command} exited with ${status}: ${stderr.trim()}`);
+function run(command: string, args: readonly string[]): Promise<void> {
+  return new Promise((resolve, reject) =>
+    execFile(command, args, (error, _, stderr) =>
+      error === null
+        ? resolve()
+        : reject(new Error(`${command} failed with ${error.code}: ${stderr.trim()}`)),
+    ),
+  );
 }

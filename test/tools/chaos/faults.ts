@@ -3,7 +3,8 @@
  * heals the fault. docs/operations/troubleshooting.md specifies the expected behavior. Affects only the
  * members passed to it.
  */
-import { cpSync, readdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { readdirSync, readFileSync, renameSync, statSync, writeFileSync } from "node:fs";
+import { cp, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { unreachable } from "../../../src/base/assert.ts";
 import { pause } from "../../support/wait.ts";
@@ -302,7 +303,7 @@ async function wipe(member: Member, context: FaultContext): Promise<Injection> {
     await member.init();
     await expectStartupFailure(member, {}, "was wiped and reinitialized", context);
   } finally {
-    rmSync(node.dataPath, { recursive: true, force: true });
+    await rm(node.dataPath, { recursive: true, force: true });
     renameSync(kept, node.dataPath);
   }
   member.start();
@@ -316,9 +317,9 @@ async function swap(victims: readonly Member[], context: FaultContext): Promise<
     const other = members.all[(members.all.indexOf(a) + 1) % members.all.length] as Member;
     const copy = join(members.directory, `${a.id}-has-${other.id}`);
     await a.terminate();
-    copyLive(other.node.dataPath, copy);
+    await copyLive(other.node.dataPath, copy);
     await expectStartupFailure(a, { data: copy }, `was started with the directory of ${other.id}`, context);
-    rmSync(copy, { recursive: true, force: true });
+    await rm(copy, { recursive: true, force: true });
     a.start();
     return installed(`${a.id} started with the directory of ${other.id} and was rejected`);
   }
@@ -333,10 +334,10 @@ async function swap(victims: readonly Member[], context: FaultContext): Promise<
 }
 
 /** Retries, because the running node may delete files during the copy. */
-function copyLive(from: string, to: string): void {
+async function copyLive(from: string, to: string): Promise<void> {
   for (let tries = 0; ; tries++) {
     try {
-      cpSync(from, to, { recursive: true, force: true });
+      await cp(from, to, { recursive: true, force: true });
       return;
     } catch (error) {
       if (tries === 20) throw error;
@@ -373,8 +374,8 @@ async function flip(
   const { dataPath } = member.node;
   const kept = `${dataPath}.kept`;
   await member.terminate();
-  rmSync(kept, { recursive: true, force: true });
-  cpSync(dataPath, kept, { recursive: true });
+  await rm(kept, { recursive: true, force: true });
+  await cp(dataPath, kept, { recursive: true });
   const what = flipBytes(dataPath, fault.draws);
   member.start();
   member.expect(isStorageRejection);
@@ -388,12 +389,12 @@ async function flip(
     // The checkers decide whether the node behaves correctly. Never restore the copy of the directory from
     // before the corruption, because that copy is now stale.
     member.isDamaged = true;
-    rmSync(kept, { recursive: true, force: true });
+    await rm(kept, { recursive: true, force: true });
     if (!wasReady) reportViolation(`${member.id} with ${what} neither exited nor became ready`);
     return installed(`${member.id} started with ${what} and is running`);
   }
   const exit = await member.node.exit;
-  rmSync(dataPath, { recursive: true, force: true });
+  await rm(dataPath, { recursive: true, force: true });
   renameSync(kept, dataPath);
   member.start();
   return installed(
@@ -429,10 +430,10 @@ async function fillDisk(member: Member, { members, reportViolation }: FaultConte
   member.expect(({ code }) => code === 70);
   let exit: Awaited<ReturnType<Member["exitWithin"]>>;
   try {
-    disk.fill();
+    await disk.fill();
     exit = await member.exitWithin(8_000);
   } finally {
-    disk.free();
+    await disk.free();
   }
   if (exit === undefined) {
     const leader = await members.currentLeader();
@@ -455,10 +456,8 @@ async function cutPower(fault: PlannedFault, victims: readonly Member[]): Promis
   );
   if (hits.length === 0) return { kind: "indeterminate", reason: "no victim has a dedicated disk" };
   // The processes keep running briefly, and must not acknowledge any write as synced during that time.
-  for (const { member, disk } of hits) {
-    member.expect(({ code, signal }) => signal === "SIGKILL" || code === 70);
-    disk.cutPower();
-  }
+  for (const { member } of hits) member.expect(({ code, signal }) => signal === "SIGKILL" || code === 70);
+  await Promise.all(hits.map(({ disk }) => disk.cutPower()));
   await pause((fault.draws[0] ?? 0) * 150);
   for (const { member } of hits) {
     member.node.signal("SIGKILL");
@@ -466,7 +465,7 @@ async function cutPower(fault: PlannedFault, victims: readonly Member[]): Promis
   }
   await pause(fault.holdMs);
   for (const { member, disk } of hits) {
-    disk.restorePower();
+    await disk.restorePower();
     member.start();
   }
   return installed(`power to ${hits.map(({ member }) => member.id).join(", ")} was cut`);

@@ -105,7 +105,7 @@ class ChaosSession {
 
   async #round(seed: number): Promise<void> {
     const { nodes, faults, kinds, isKept } = this.#options;
-    const abilities = probeDisks();
+    const abilities = await probeDisks();
     for (const [part, count] of nodes.entries()) {
       if (this.#isStopping) return;
       const share = Math.floor(faults / nodes.length) + (part < faults % nodes.length ? 1 : 0);
@@ -179,8 +179,8 @@ class ChaosSession {
    * Prints the summary. Every kind of fault that this machine supports must have been injected. A run with
    * fewer faults than there are kinds is exempt.
    */
-  #close(): number {
-    const abilities = probeDisks();
+  async #close(): Promise<number> {
+    const abilities = await probeDisks();
     const checks = this.#summaries.flatMap((one) => one.checks);
     let passed = checks.filter(({ isKept }) => isKept).length;
     let failed = checks.length - passed;

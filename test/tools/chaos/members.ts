@@ -265,7 +265,7 @@ export class Members {
   static async start(options: MembersOptions): Promise<Members> {
     const { count, timeline, hasDisks, random, build = { program }, config = stressConfig } = options;
     const tls = config.security?.tls;
-    sweep();
+    await sweep();
     const directory = mkdtempSync(join(tmpdir(), directoryPrefix));
     writeFileSync(join(directory, ownerFile), String(process.pid));
     const ports = await nonEphemeralPorts(2 * count, random);
@@ -276,10 +276,12 @@ export class Members {
     }));
     const network = await Network.open(addresses);
     const unexpected: UnexpectedExit[] = [];
-    const disks: Disk[] = [];
-    const all = addresses.map(({ id, httpPort }) => {
-      const disk = hasDisks ? tryMount(join(directory, `${id}-disk`), timeline) : undefined;
-      if (disk !== undefined) disks.push(disk);
+    const mounted: (Disk | undefined)[] = [];
+    if (hasDisks)
+      for (const { id } of addresses) mounted.push(await tryMount(join(directory, `${id}-disk`), timeline));
+    const disks = mounted.filter((disk) => disk !== undefined);
+    const all = addresses.map(({ id, httpPort }, i) => {
+      const disk = mounted[i];
       const configPath = join(directory, `${id}.yaml`);
       const node = new ClusterNode({
         id,
@@ -405,7 +407,7 @@ export class Members {
       await member.kill();
     }
     await this.network.close();
-    for (const disk of this.#disks) disk.unmount();
+    for (const disk of this.#disks) await disk.unmount();
     rmSync(this.directory, { recursive: true, force: true });
   }
 }
@@ -417,13 +419,13 @@ const ownerFile = "owner";
  * Cleans up after runs that were killed with SIGKILL and could not unmount their disks. Skips runs that are
  * still alive.
  */
-function sweep(): void {
+async function sweep(): Promise<void> {
   for (const name of readdirSync(tmpdir()).filter((one) => one.startsWith(directoryPrefix))) {
     const directory = join(tmpdir(), name);
     try {
       if (isAlive(Number(readFileSync(join(directory, ownerFile), "utf8")))) continue;
       for (const disk of readdirSync(directory).filter((one) => one.endsWith("-disk"))) {
-        unmountStale(join(directory, disk));
+        await unmountStale(join(directory, disk));
       }
       rmSync(directory, { recursive: true, force: true });
     } catch {
@@ -442,9 +444,9 @@ function isAlive(pid: number): boolean {
 }
 
 /** Returns undefined if the mount fails. If loop devices run out, only some members get a dedicated disk. */
-function tryMount(path: string, timeline: Timeline): Disk | undefined {
+async function tryMount(path: string, timeline: Timeline): Promise<Disk | undefined> {
   try {
-    return Disk.mount(path);
+    return await Disk.mount(path);
   } catch (error) {
     timeline.add(
       "chaos",

@@ -1,5 +1,5 @@
 /** Routine events, each done as the manual says. None may cost a lock. */
-import { rmSync } from "node:fs";
+import { rm } from "node:fs/promises";
 import { present } from "../../../../src/base/assert.ts";
 import { pause } from "../../../support/wait.ts";
 import { startLimitMs } from "../members.ts";
@@ -133,7 +133,7 @@ export const replaceMember: ScheduledEvent = {
   async run({ site: { members, longLived, admin } }, random) {
     const member = random.pick(members.all.filter((one) => one !== longLived));
     await member.kill();
-    rmSync(member.node.dataPath, { recursive: true });
+    await rm(member.node.dataPath, { recursive: true });
     await member.init("--join");
     member.start();
     await within(30_000, async () => (await (await members.currentLeader())?.view())?.joining?.length);

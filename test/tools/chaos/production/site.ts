@@ -51,7 +51,7 @@ export async function startSite(options: SiteOptions): Promise<Site> {
   const { seed, workspace, timeline, previous, candidate } = options;
   const random = createPrng(seed, "site");
   const issuer = new Issuer(workspace);
-  const abilities = probeDisks();
+  const abilities = await probeDisks();
   const quotas = canSetQuotas() ? new NodeQuotas(workspace) : undefined;
   const members = await Members.start({
     count: 3,
