@@ -49,6 +49,7 @@ export const releases: readonly string[] = [
   "0810776a",
   "9fe79396",
   "f73ec4b8",
+  "e2ef95a1",
 ];
 
 /**
