@@ -12,6 +12,11 @@ export function distinctCa(ca: string): string {
 export function cacheSecureContext(): void {
   const create = tls.createSecureContext;
   let context: tls.SecureContext | undefined;
-  // X25519 is the usual key exchange group. A system policy may prefer one that is several times slower.
-  tls.createSecureContext = (options) => (context ??= create({ ...options, ecdhCurve: "X25519" }));
+  const overrides = {
+    // X25519 is the usual key exchange group. A system policy may prefer one that is several times slower.
+    ecdhCurve: "X25519",
+    // `tls.connect` sets this, and Node.js 24 then closes the context with its first socket.
+    singleUse: false,
+  };
+  tls.createSecureContext = (options) => (context ??= create({ ...options, ...overrides }));
 }
