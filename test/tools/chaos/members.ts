@@ -242,19 +242,16 @@ export class Members {
   readonly all: readonly Member[];
   readonly network: Network;
   readonly unexpected: UnexpectedExit[];
-  readonly #disks: readonly Disk[];
 
   private constructor(parts: {
     directory: string;
     all: readonly Member[];
     network: Network;
-    disks: readonly Disk[];
     unexpected: UnexpectedExit[];
   }) {
     this.directory = parts.directory;
     this.all = parts.all;
     this.network = parts.network;
-    this.#disks = parts.disks;
     this.unexpected = parts.unexpected;
   }
 
@@ -279,7 +276,6 @@ export class Members {
     const mounted: (Disk | undefined)[] = [];
     if (hasDisks)
       for (const { id } of addresses) mounted.push(await tryMount(join(directory, `${id}-disk`), timeline));
-    const disks = mounted.filter((disk) => disk !== undefined);
     const all = addresses.map(({ id, httpPort }, i) => {
       const disk = mounted[i];
       const configPath = join(directory, `${id}.yaml`);
@@ -298,7 +294,7 @@ export class Members {
       const setUp = (isUp: boolean): void => network.setUp(id, isUp);
       return new Member(node, { build, configPath, tls, disk, timeline, setUp, unexpected });
     });
-    const members = new Members({ directory, all, network, disks, unexpected });
+    const members = new Members({ directory, all, network, unexpected });
     try {
       await members.#bootstrap(addresses, config);
     } catch (error) {
@@ -407,7 +403,7 @@ export class Members {
       await member.kill();
     }
     await this.network.close();
-    for (const disk of this.#disks) await disk.unmount();
+    for (const { disk } of this.all) await disk?.unmount();
     rmSync(this.directory, { recursive: true, force: true });
   }
 }
