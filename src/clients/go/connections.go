@@ -31,7 +31,6 @@ type connection struct {
 type demand struct {
 	origin         string
 	priority       priority
-	leaseLeft      time.Duration   // When the keepalive began, so that its copies do not abort each other. Otherwise 0.
 	wanted         context.Context // Ends if the request fails. After a success, a handshake in flight completes for the next one.
 	abandon        context.CancelFunc
 	restartTimeout func()

@@ -20,7 +20,7 @@ const (
 )
 
 // handshakes allows one TLS handshake at a time with a node, because a slow node only gets slower from more of them. A waiting request
-// replaces a stalled one.
+// replaces a stalled one. Keepalives bypass the limit: one address can be a load balancer with a dead backend.
 type handshakes struct {
 	mutex        sync.Mutex
 	waiting      []*handshake
@@ -36,14 +36,9 @@ type handshake struct {
 	abort context.CancelCauseFunc
 }
 
-// handshakeStalledAfter returns the age at which a waiting request replaces a handshake. leaseLeft is 0 unless that request is a
-// keepalive. The cases are in test/conformance/rules/keepalives.json.
-func handshakeStalledAfter(replacements int, leaseLeft time.Duration) time.Duration {
-	age := 3 * time.Second
-	if leaseLeft > 0 {
-		age = min(age, leaseLeft/3)
-	}
-	return age << min(replacements, 4)
+// handshakeStalledAfter returns the age at which a waiting request replaces a handshake. See test/conformance/rules/keepalives.json.
+func handshakeStalledAfter(replacements int) time.Duration {
+	return 3 * time.Second << min(replacements, 4)
 }
 
 // run calls connect in its turn, unless the request no longer needs a connection by then.
@@ -51,6 +46,9 @@ func (q *handshakes) run(ctx context.Context, d *demand, connect func(context.Co
 	ctx, abort := context.WithCancelCause(ctx)
 	defer abort(nil)
 	defer context.AfterFunc(d.wanted, func() { abort(nil) })()
+	if d.priority == forKeepAlive {
+		return connect(ctx)
+	}
 	h := &handshake{demand: d, start: make(chan struct{}), abort: abort}
 	q.add(h)
 	defer func() { q.remove(h, err == nil) }()
@@ -99,7 +97,7 @@ func (q *handshakes) advance() {
 	}
 	for len(q.waiting) > 0 {
 		next := q.waiting[0]
-		if left := handshakeStalledAfter(q.replacements, next.leaseLeft) - time.Since(q.since); q.current != nil && left > 0 {
+		if left := handshakeStalledAfter(q.replacements) - time.Since(q.since); q.current != nil && left > 0 {
 			q.timer = time.AfterFunc(left, func() {
 				q.mutex.Lock()
 				defer q.mutex.Unlock()

@@ -175,7 +175,7 @@ func stallingNode(t *testing.T) (*nodes, string, net.Listener) {
 	return n, address, listener
 }
 
-func TestAloneReplacesAStalledHandshakeWithThatOfAKeepAlive(t *testing.T) {
+func TestAloneReplacesAStalledHandshakeWithThatOfAWaitingRequest(t *testing.T) {
 	t.Parallel()
 	n, address, listener := stallingNode(t)
 	ctx, abandon := context.WithCancel(background)
@@ -191,9 +191,7 @@ func TestAloneReplacesAStalledHandshakeWithThatOfAKeepAlive(t *testing.T) {
 		return conn
 	}
 	connect(probeRequest, time.Minute)
-	renewal := renewalOf(n)
-	renewal.timeout = 3 * time.Second
-	second := connect(renewal, time.Minute)
+	second := connect(probeRequest, time.Minute)
 	if err := <-results; !errors.Is(err, errHandshakeStalled) {
 		t.Error(err)
 	}
@@ -245,25 +243,25 @@ func TestAloneExplainsALapseToTheWork(t *testing.T) {
 	}
 }
 
-func TestAloneLateCopyKeepsASlowHandshake(t *testing.T) {
+func TestAloneStartsKeepAlivesBesideAStalledHandshake(t *testing.T) {
 	t.Parallel()
 	n, address, listener := stallingNode(t)
 	ctx, abandon := context.WithCancel(background)
-	defer abandon()
-	first := make(chan error, 1)
-	go func() {
-		_, err := n.exchange(ctx, address, renewalOf(n), time.Minute)
-		first <- err
-	}()
-	conn, err := listener.Accept()
-	check(t, err)
-	defer conn.Close()
-	if _, err := n.exchange(ctx, address, renewalOf(n), 60*time.Millisecond); !errors.Is(err, context.DeadlineExceeded) {
-		t.Error(err)
+	requests, results := []request{probeRequest, renewalOf(n), renewalOf(n)}, make(chan error)
+	for _, r := range requests {
+		go func(r request) {
+			_, err := n.exchange(ctx, address, r, time.Minute)
+			results <- err
+		}(r)
+		conn, err := listener.Accept()
+		check(t, err)
+		defer conn.Close()
 	}
 	abandon()
-	if err := <-first; errors.Is(err, errHandshakeStalled) {
-		t.Error(err)
+	for range requests {
+		if err := <-results; !errors.Is(err, context.Canceled) {
+			t.Error(err)
+		}
 	}
 }
 

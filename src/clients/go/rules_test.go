@@ -126,11 +126,8 @@ var rules = map[string]rule{
 	}) object {
 		return object{"pauseMs": copyPause(int(given.Pauses), given.HasUntried, milliseconds(given.RetryAfterMs)).Milliseconds()}
 	}),
-	"keepalives/handshake": ruleOf(func(given struct {
-		Replacements int
-		LeaseLeftMs  int64
-	}) object {
-		return object{"stalledMs": handshakeStalledAfter(given.Replacements, milliseconds(given.LeaseLeftMs)).Milliseconds()}
+	"keepalives/handshake": ruleOf(func(given struct{ Replacements int }) object {
+		return object{"stalledMs": handshakeStalledAfter(given.Replacements).Milliseconds()}
 	}),
 	"keepalives/lapse": ruleOf(func(given struct {
 		RenewedAgoMs, StalledMs int64

@@ -115,8 +115,8 @@ const rules: Readonly<Record<string, (given: never) => object>> = {
   "keepalives/copies": (given: { pendingMs: number[]; silentMs?: number }) =>
     nextCopy(given.pendingMs, given.silentMs),
   "keepalives/retry": (given: CopyFailure) => ({ pauseMs: retryMs(given) }),
-  "keepalives/handshake": (given: { replacements: number; leaseLeftMs?: number }) => ({
-    stalledMs: handshakeStalledMs(given.replacements, given.leaseLeftMs),
+  "keepalives/handshake": (given: { replacements: number }) => ({
+    stalledMs: handshakeStalledMs(given.replacements),
   }),
   "keepalives/lapse": (given: Lapse) => ({ text: explainLapse(given) }),
 

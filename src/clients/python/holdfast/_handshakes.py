@@ -1,23 +1,22 @@
 """Allows one TLS handshake at a time with a node, because a slow node only gets slower from more of them.
 
-Keepalives go first, and a waiting request replaces a stalled handshake.
+A waiting request replaces a stalled handshake. Keepalives bypass the limit: one address can be a load
+balancer with a dead backend.
 """
 
 from __future__ import annotations
 
-import math
 import threading
 import time
 
 
-def stalled_seconds(replacements: int, lease_left: float) -> float:
+def stalled_seconds(replacements: int) -> float:
     """Returns the age at which a handshake is replaced. See test/conformance/rules/keepalives.json."""
-    return min(3, lease_left / 3) * (1 << min(replacements, 4))
+    return 3 << min(replacements, 4)
 
 
 class Handshake:
-    def __init__(self, lease_left: float) -> None:
-        self.lease_left = lease_left  # Infinite unless it is for a keepalive.
+    def __init__(self) -> None:
         self.thread = threading.get_ident()
         self.may_start = self.is_replaced = False
 
@@ -37,7 +36,7 @@ class Handshakes:
                 # A signal handler or finalizer cannot wait for the request that it has interrupted.
                 handshake.may_start = True
                 return
-            self._waiting = sorted([*self._waiting, handshake], key=lambda each: each.lease_left == math.inf)
+            self._waiting.append(handshake)
             self._advance()
 
     def wait(self, handshake: Handshake, seconds: float) -> None:
@@ -64,7 +63,7 @@ class Handshakes:
             return
         if self._current is not None:
             age = time.monotonic() - self._since
-            if age < stalled_seconds(self._replacements, self._waiting[0].lease_left):
+            if age < stalled_seconds(self._replacements):
                 return
             self._current.is_replaced = True
         self._replacements = 0 if self._current is None else self._replacements + 1

@@ -48,7 +48,7 @@ class Request(NamedTuple):
     path: str
     headers: dict[str, str]
     body: bytes = b""
-    lease_left: float = math.inf  # Set for a keepalive.
+    is_keepalive: bool = False
     # Returns the time until the next tick, for a request that does not need frequent ones.
     next_slice: Callable[[], float] | None = None
 
@@ -106,10 +106,10 @@ class Pool:
     def _connect(self, origin: str, tls: ssl.SSLContext | None, request: Request, tick: Tick) -> _Connection:
         """Returns a new connection, or one that becomes idle before the handshake may start."""
         connection = _Connection(origin, tls)
-        if tls is None:
+        if tls is None or request.is_keepalive:
             return connection.open(tick)
         queue = self._handshakes.setdefault(connection.node, Handshakes())
-        handshake = Handshake(request.lease_left)
+        handshake = Handshake()
 
         def tick_until_replaced() -> None:
             tick()

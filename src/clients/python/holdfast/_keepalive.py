@@ -42,8 +42,7 @@ class KeepAliveCall:
         on_failure: Callable[[str, str], None],
     ) -> None:
         """`on_failure` receives the address and result of each try that has failed or is overdue."""
-        self._routes, self._on_failure = routes, on_failure
-        self._keepalive = keepalive._replace(request=keepalive.request._replace(lease_left=lease_left))
+        self._routes, self._keepalive, self._on_failure = routes, keepalive, on_failure
         self._hedge_at = 0.0
         self._end = time.monotonic() + lease_left
         self._copies: list[_Copy] = []  # Other threads read the list, so it is replaced, never modified.

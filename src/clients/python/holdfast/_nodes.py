@@ -79,7 +79,9 @@ class Nodes:
         """Like `request`, but over the rotation of nodes, and until the lease ends."""
         self._transport.get().credentials.prepare(lease_left)
         headers = {"content-type": "application/json", "holdfast-pass-on": "yes"}
-        keepalive = KeepAlive(Request("POST", path, headers, encode_json(body)), cluster, stop)
+        keepalive = KeepAlive(
+            Request("POST", path, headers, encode_json(body), is_keepalive=True), cluster, stop
+        )
         reply = KeepAliveCall(self._keepalives.get(), keepalive, lease_left, on_failure).run()
         self._outage = None
         self._maybe_discover()

@@ -12,9 +12,8 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-from holdfast import HoldfastError, _events, _keepalive, _session
+from holdfast import HoldfastError, _events, _handshakes, _keepalive, _session
 from holdfast._claims import Claim
-from holdfast._handshakes import Handshake, Handshakes
 from holdfast._http import Pool, Request
 from holdfast._nodes import Nodes, SessionNodes
 from holdfast._transport import Abandoned
@@ -155,16 +154,23 @@ def test_closes_idle_connections_after_a_timeout():
         until(lambda: node.count_open() == 0)
 
 
-def test_gives_the_next_handshake_to_a_keepalive():
-    queue, handshakes = Handshakes(), [Handshake(each) for each in (math.inf, math.inf, 60)]
-    for index, each in enumerate(handshakes):
-        each.thread = index
-        queue.add(each)
-    queue.remove(handshakes[0])
-    assert [each.may_start for each in handshakes] == [True, False, True]
+def test_copies_of_a_keepalive_start_beside_a_stalled_handshake(monkeypatch):
+    monkeypatch.setattr(_handshakes, "stalled_seconds", lambda *_: math.inf)
+    monkeypatch.setattr(_keepalive, "hedge_seconds", lambda _: 0.05)
+    monkeypatch.setattr(_keepalive, "next_copy", lambda ages, _: len(ages) if len(ages) < 3 else None)
+    stop = threading.Event()
+    with ThreadPoolExecutor() as threads, contextlib.ExitStack() as stack:
+        server = stack.enter_context(socket.create_server(("127.0.0.1", 0)))
+        stack.callback(stop.set)
+        server.settimeout(30)
+        nodes = Nodes(f"https://127.0.0.1:{server.getsockname()[1]}", None, None, None)
+        threads.submit(renew, nodes, stop=stop.is_set)
+        for _ in range(3):
+            stack.enter_context(server.accept()[0])
 
 
-def test_replaces_a_stalled_handshake_of_another_pool():
+def test_replaces_a_stalled_handshake_of_another_pool(monkeypatch):
+    monkeypatch.setattr(_handshakes, "stalled_seconds", lambda *_: 0)
     queues, tls, deadline = {}, ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT), time.monotonic() + 30
 
     def tick():
@@ -175,7 +181,7 @@ def test_replaces_a_stalled_handshake_of_another_pool():
         origin = f"https://127.0.0.1:{server.getsockname()[1]}"
         first = threads.submit(Pool(queues).send, origin, tls, Request("GET", "/", {}), tick)
         with server.accept()[0]:
-            threads.submit(Pool(queues).send, origin, tls, Request("GET", "/", {}, lease_left=0.3), tick)
+            threads.submit(Pool(queues).send, origin, tls, Request("GET", "/", {}), tick)
             assert isinstance(first.exception(), socket.timeout)
         deadline = 0
     assert queues[origin]._current is None

@@ -130,8 +130,7 @@ def run_retry(given):
 
 @rule("keepalives/handshake")
 def run_handshake(given):
-    lease_left = given.get("leaseLeftMs", math.inf) / 1000
-    return {"stalledMs": ms(stalled_seconds(given["replacements"], lease_left))}
+    return {"stalledMs": ms(stalled_seconds(given["replacements"]))}
 
 
 @rule("keepalives/lapse")

@@ -84,13 +84,13 @@ export async function open(
       outgoing.end(body);
     };
     const handshake: Handshake = {
-      leaseLeftMs,
       canReuse: true,
       start,
       abort: () => fail(new Error("connection timed out")),
     };
     signal?.addEventListener("abort", abort, { once: true });
-    if (pool.handshakes === undefined || idleConnections(pool).length > 0) start();
+    if (pool.handshakes === undefined || leaseLeftMs !== undefined || idleConnections(pool).length > 0)
+      start();
     else pool.handshakes.add(handshake);
   });
 }

@@ -43,8 +43,7 @@ interface ConnectionParts {
   readonly passOn: boolean;
   readonly clusterId: string | undefined;
   readonly isAnonymous: boolean;
-  /** Set if the connection is opened for a keepalive. */
-  readonly leaseLeftMs: number | undefined;
+  readonly isKeepAlive: boolean;
   sendOverHttp(url: string, request: ClientHttpRequest): Promise<ClientHttpResponse>;
   opened(): void;
   closed(): void;
@@ -193,7 +192,7 @@ export class Connection {
     const url = `${this.origin.replace(/^http/, "ws")}/v1/connect`;
     const isSecure = this.origin.startsWith("https:");
     const ca = isSecure ? caFor(this.#trust.ca) : undefined;
-    if (isSecure) await this.#awaitTurn(ca);
+    if (isSecure && !this.#parts.isKeepAlive) await this.#awaitTurn(ca);
     if (this.#hasEnded) return;
     const token = tokenFor(this.#trust.token);
     this.#token = token;
@@ -244,7 +243,6 @@ export class Connection {
     return new Promise((start) => {
       const handshakes = handshakesWith(this.origin, ca);
       const handshake = {
-        leaseLeftMs: this.#parts.leaseLeftMs,
         canReuse: false,
         start,
         abort: () => this.end(),

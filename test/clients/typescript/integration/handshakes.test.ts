@@ -35,30 +35,44 @@ async function start() {
   return { sockets, paths, host, origin, get, admit };
 }
 
-it("waiting requests take an idle connection instead of starting more handshakes, keepalives first", async () => {
+it("waiting requests take an idle connection instead of starting more handshakes", async () => {
   const { sockets, paths, get, admit } = await start();
   void get("/first");
   await until(() => sockets.length === 1);
+  // It gets the second handshake, which never completes.
+  void get("/stuck");
   const others = Array.from({ length: 10 }, () => get("/other"));
-  // The first of these gets the second handshake, which never completes.
-  for (const path of ["/stuck", "/keepalive"]) void get(path, { leaseLeftMs: 60_000 });
 
   await admit(0);
   await Promise.all(others);
 
-  expect(paths.slice(0, 3)).toEqual(["/first", "/keepalive", "/other"]);
+  expect(paths.slice(0, 2)).toEqual(["/first", "/other"]);
   expect(sockets.length).toBeLessThanOrEqual(2);
 });
 
-it.each([true, false])("a keepalive replaces a stalled handshake (of HTTP: %s)", async (isDirect) => {
+it.each([true, false])("keepalives start beside a stalled handshake (over HTTP: %s)", async (isDirect) => {
   const { sockets, get, admit } = await start();
-  const stalled = get("/", { isDirect });
+  const stalled = get("/");
+  await until(() => sockets.length === 1);
+  void get("/", { isDirect, leaseLeftMs: 150 });
+  await until(() => sockets.length === 2);
+
+  const copy = get("/", { leaseLeftMs: 150 });
+  await admit(2);
+  await admit(0);
+
+  expect([await stalled, await copy]).toEqual([200, 200]);
+});
+
+it("a waiting request replaces a stalled handshake", async () => {
+  const { sockets, get, admit } = await start();
+  const stalled = get("/");
   await until(() => sockets.length === 1);
 
-  const keepAlive = get("/", { leaseLeftMs: 150 });
+  const next = get("/");
   await admit(1);
 
-  expect([await stalled, await keepAlive]).toEqual([expect.stringContaining("connection"), 200]);
+  expect([await stalled, await next]).toEqual([expect.any(String), 200]);
 });
 
 it("a timeout closes the node's idle connections", async () => {

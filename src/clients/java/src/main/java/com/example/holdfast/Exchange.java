@@ -65,7 +65,7 @@ final class Exchange {
   /** Returns null if the request may open a new connection. */
   private Connection takeIdleOrAwaitTurn() throws IOException {
     Connection idle = takeIdle();
-    if (idle != null || !pool.origin.isTls) {
+    if (idle != null || !pool.origin.isTls || request.isRenewal) {
       return idle;
     }
     synchronized (this) {

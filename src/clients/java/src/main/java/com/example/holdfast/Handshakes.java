@@ -9,8 +9,9 @@ import java.util.List;
 import java.util.function.Supplier;
 
 /**
- * Allows one TLS handshake at a time with a node, because a slow node only gets slower from more of them. Keepalives go
- * first and long polls last, and a waiting request replaces a stalled handshake. Thread-safe.
+ * Allows one TLS handshake at a time with a node, because a slow node only gets slower from more of them. Long polls go
+ * last, and a waiting request replaces a stalled handshake. Keepalives bypass the limit: one address can be a load
+ * balancer with a dead backend. Thread-safe.
  */
 final class Handshakes {
   private final List<Turn> waiting = new ArrayList<>();
@@ -29,21 +30,17 @@ final class Handshakes {
       this.request = request;
       this.restartTimeout = restartTimeout;
     }
-
-    private int rank() {
-      return request.isRenewal ? 0 : request.heldMs == 0 ? 1 : 2;
-    }
   }
 
   /** Returns the age at which a waiting request replaces a handshake. See test/conformance/rules/keepalives.json. */
-  static long stalledMs(long replacements, long leaseLeftMs) {
-    return Math.min(3_000, leaseLeftMs / 3) << Math.min(replacements, 4);
+  static long stalledMs(long replacements) {
+    return 3_000L << Math.min(replacements, 4);
   }
 
   /** The turn must be removed once its handshake has completed, failed or been abandoned. */
   synchronized void add(Turn turn) {
     waiting.add(turn);
-    waiting.sort(Comparator.comparingInt(Turn::rank));
+    waiting.sort(Comparator.comparing(each -> each.request.heldMs > 0));
   }
 
   /** Returns null when the handshake may start, or a connection that has become idle before that. */
@@ -54,7 +51,7 @@ final class Handshakes {
         return idle;
       }
       boolean isNext = waiting.get(0) == turn;
-      long leftMs = current == null ? 0 : since + stalledMs(replacements, turn.request.leaseLeftMs) - Clock.now();
+      long leftMs = current == null ? 0 : since + stalledMs(replacements) - Clock.now();
       if (isNext && leftMs <= 0) {
         startNext();
         return null;

@@ -25,8 +25,6 @@ final class Request {
   boolean isRenewal;
   /** Set for a renewal. */
   long leaseEnd;
-  /** As of the renewal's start, so that its later copies do not abort the handshakes of earlier ones. */
-  long leaseLeftMs = Long.MAX_VALUE;
   /** Too rare to keep a connection open, so it may borrow that of the keepalives. */
   boolean isDiscovery;
   /** Its connection is not kept. */
@@ -98,7 +96,6 @@ final class Request {
   Request renewal(long end) {
     isRenewal = true;
     leaseEnd = end;
-    leaseLeftMs = end - Clock.now();
     return this;
   }
 

@@ -1,14 +1,16 @@
 package com.example.holdfast;
 
+import static org.junit.Assert.assertFalse;
 import static org.junit.Assert.assertSame;
 import static org.junit.Assert.assertThrows;
 import static org.junit.Assert.assertTrue;
 
-import java.io.InterruptedIOException;
 import java.net.InetAddress;
 import java.net.ServerSocket;
 import java.net.Socket;
 import java.nio.charset.StandardCharsets;
+import java.util.ArrayList;
+import java.util.List;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.Future;
 import java.util.concurrent.FutureTask;
@@ -18,19 +20,19 @@ import org.junit.Test;
 /** The limit of one TLS handshake per node. */
 public final class HandshakesTest {
   @Test(timeout = 60_000)
-  public void aKeepAliveOvertakesAWaiterAndReplacesAStalledHandshake() throws Exception {
+  public void aCallOvertakesALongPollAndReplacesAStalledHandshake() throws Exception {
     try (ServerSocket server = new ServerSocket(0, 50, InetAddress.getByName("127.0.0.1"))) {
       Origin origin = Origin.parse("127.0.0.1:" + server.getLocalPort(), true);
       ConnectionPool pool = new ConnectionPool(origin, SSLContext.getDefault(), Runnable::run);
       Future<?> stalled = send(new Exchange(pool, Request.get("/"), false));
       try (Socket first = server.accept()) {
-        pool.handshakes.add(new Handshakes.Turn(Request.get("/"), () -> {}));
-        Exchange keepAlive = new Exchange(pool, Request.get("/").renewal(Clock.now() + 300), true);
-        Future<?> replacement = send(keepAlive);
+        pool.handshakes.add(new Handshakes.Turn(Request.get("/").held(1), () -> {}));
+        Exchange call = new Exchange(pool, Request.get("/"), false);
+        Future<?> replacement = send(call);
 
         assertTrue(assertThrows(ExecutionException.class, stalled::get).getMessage().contains("stalled"));
         first.getInputStream().readAllBytes();
-        keepAlive.cancel();
+        call.cancel();
         assertThrows(ExecutionException.class, replacement::get);
       }
     }
@@ -47,18 +49,25 @@ public final class HandshakesTest {
   }
 
   @Test(timeout = 60_000)
-  public void aLateCopyWaitsForASlowHandshake() throws Exception {
-    Handshakes handshakes = new Handshakes();
-    Request renewal = Request.get("/").renewal(Clock.now() + 15_000);
-    Handshakes.Turn slow = new Handshakes.Turn(renewal, () -> {});
-    handshakes.add(slow);
-    handshakes.await(slow, () -> null);
-    renewal.leaseEnd = Clock.now();
-    Handshakes.Turn copy = new Handshakes.Turn(renewal, () -> {});
-    handshakes.add(copy);
+  public void keepAlivesStartBesideAStalledHandshake() throws Exception {
+    List<Socket> accepted = new ArrayList<>();
+    try (ServerSocket server = new ServerSocket(0, 50, InetAddress.getByName("127.0.0.1"))) {
+      Origin origin = Origin.parse("127.0.0.1:" + server.getLocalPort(), true);
+      ConnectionPool pool = new ConnectionPool(origin, SSLContext.getDefault(), Runnable::run);
+      Request renewal = Request.get("/").renewal(Clock.now() + 300);
+      List<Future<?>> results = new ArrayList<>();
 
-    Thread.currentThread().interrupt(); // Throws only if the copy waits.
-    assertThrows(InterruptedIOException.class, () -> handshakes.await(copy, () -> null));
+      for (Request request : List.of(Request.get("/"), renewal, renewal)) {
+        results.add(send(new Exchange(pool, request, true)));
+        accepted.add(server.accept());
+      }
+
+      assertFalse(results.stream().anyMatch(Future::isDone));
+    } finally {
+      for (Socket each : accepted) {
+        each.close();
+      }
+    }
   }
 
   @Test(timeout = 60_000)

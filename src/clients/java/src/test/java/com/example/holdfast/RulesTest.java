@@ -135,8 +135,7 @@ public final class RulesTest {
   }
 
   private static Map<String, ?> handshake(Json given) {
-    long leaseLeftMs = given.has("leaseLeftMs") ? given.number("leaseLeftMs") : Long.MAX_VALUE;
-    return Map.of("stalledMs", Handshakes.stalledMs(given.number("replacements"), leaseLeftMs));
+    return Map.of("stalledMs", Handshakes.stalledMs(given.number("replacements")));
   }
 
   private static Map<String, ?> lapse(Json given) {
