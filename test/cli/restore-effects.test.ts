@@ -43,3 +43,28 @@ it("the preview predicts a restore's hand-backs without performing it", () => {
   expect([count, actual.length]).toEqual([2_101, 2_101]);
   expect(items).toMatchObject(actual.slice(0, 1_000));
 });
+
+it("a restore does not suggest a run of a scheduled job, which would record the current scheduled time", () => {
+  const bench = new Bench();
+  bench.raiseVersion();
+  bench.open("s");
+  bench.acquire("s", "c", { lock: "report" });
+  const daily = { expression: "@daily", timeZone: "UTC", isZoneDefaulted: false, isRerun: false };
+  bench.do({
+    kind: "start-attempt",
+    sessionId: "s",
+    claimId: "c",
+    attemptId: "x",
+    key: "monday",
+    name: undefined,
+    leaseRef: undefined,
+    isStep: false,
+    overdueAfterMs: 1_000,
+    jobsMax: 9,
+    schedule: { ...daily, noteBytesMax: 1e6, wallMs: 1, nextWallMs: 2 },
+  });
+
+  expect(previewRestore(bench.state, 0).jobs.items).toEqual([
+    { name: "report", reason: "was running", command: "holdfast why 'report'" },
+  ]);
+});

@@ -33,7 +33,7 @@ interface BlockedHold {
 interface AffectedJob {
   readonly name: string;
   readonly reason: "was running" | "is overdue";
-  /** Records a success without running the job. */
+  /** Records a success without running the job. For a scheduled job, it only explains the state. */
   readonly command: string;
 }
 
@@ -51,16 +51,14 @@ export function previewRestore(state: LockState, nowWallMs: number): RestoreEffe
 }
 
 function affectedJobOf(job: JobStatus): AffectedJob {
-  const { name, schedule, overdueAfterMs } = job;
-  const options =
-    schedule === undefined
-      ? ""
-      : ` --schedule ${shellQuote(schedule.expression)} --time-zone ${schedule.timeZone} --due-within ${Math.ceil(overdueAfterMs / 1_000)}s`;
+  const { name, schedule } = job;
+  // A leading space, which the cluster trims, keeps the name from being parsed as an option.
+  const operand = shellQuote(name.replace(/^-/, " -"));
   return {
     name,
     reason: runningSinceOf(job) === undefined ? "is overdue" : "was running",
-    // A leading space, which the cluster trims, keeps the name from being parsed as an option.
-    command: `holdfast run ${shellQuote(name.replace(/^-/, " -"))}${options} -- true`,
+    // A scheduled run takes its key from the current time, so it would record a run that may have been missed.
+    command: schedule === undefined ? `holdfast run ${operand} -- true` : `holdfast why ${operand}`,
   };
 }
 
@@ -115,7 +113,7 @@ export function formatRestoreEffects({ blocked, jobs }: RestoreEffects): readonl
         `${names.join(" + ")}: ${age(blockedMs)}${label ? `, held by ${label}` : ""}`,
     ),
     ...section(
-      "These jobs will be failing or overdue. If one has succeeded since the backup, record that (add its --once or --newer option):",
+      "These jobs will be failing or overdue. A scheduled job recovers with its next success. If another job has succeeded since the backup, record that (add its --once or --newer option):",
       jobs,
       ({ name, reason }) => `${name} ${reason}`,
     ),
