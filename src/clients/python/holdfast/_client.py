@@ -37,7 +37,7 @@ from ._changes import ChangeSource, Holder, Leader, LeaderSource
 from ._concurrency import is_held_by_caller, run_in_thread
 from ._errors import HoldfastError, Json, lost_earlier_error, rejection_error
 from ._events import CallEvent, FailedWait, Hook, Hooks, SessionState
-from ._fork import PerProcess, in_child
+from ._fork import PerProcess
 from ._health import Health, check_health
 from ._hold import Hold, enclosing_blocks, registry
 from ._lock import Lock
@@ -55,7 +55,6 @@ _LABEL_LENGTH_MAX = 128
 _BLOCKS_SECONDS = 5.0  # How long `close` waits for `with` blocks.
 
 atexit.register(_process.release_holds)
-in_child(_process.disown_holds)
 
 
 class Holdfast:
@@ -359,7 +358,7 @@ class Holdfast:
             return lifecycle.closed.is_set() or all(hold._is_closing for hold in holds)
 
         def wait() -> bool:
-            if is_held_by_caller(registry.mutex) or self._runtime.get().is_locked_by_caller():
+            if is_held_by_caller(registry.get().mutex) or self._runtime.get().is_locked_by_caller():
                 return False  # A signal handler has interrupted code that the other holders need.
             if own or is_releasing:
                 wait_until(lambda: is_last() or is_needed_by_work(own, holds_in_use(lifecycle)), deadline)

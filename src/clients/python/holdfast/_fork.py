@@ -3,12 +3,25 @@
 from __future__ import annotations
 
 import os
-from typing import Callable, Generic, TypeVar
+import threading
+from typing import Any, Callable, Generic, TypeVar
+
+from ._concurrency import is_held_by_caller
 
 T = TypeVar("T")
 
-_handlers: list[Callable[[], None]] = []
-_pid = os.getpid()
+
+class _Process:
+    """Identifies a process. Unlike a process ID, it cannot recur in a descendant."""
+
+    def __init__(self) -> None:
+        self.pid = os.getpid()
+        self.children: dict[int, _Process] = {}  # Written only in the child, so that its threads agree.
+        self.cleanup = threading.RLock()
+
+
+_current = _Process()
+_registries: list[tuple[dict[_Process, Any], Callable[[Any], None]]] = []
 
 
 class PerProcess(Generic[T]):
@@ -18,36 +31,36 @@ class PerProcess(Generic[T]):
     mutex created before the patch blocks all of its greenlets.
     """
 
-    def __init__(self, create: Callable[[], T]) -> None:
+    def __init__(self, create: Callable[[], T], disown: Callable[[T], None] | None = None) -> None:
+        """`disown` runs in the child of a fork, with the parent's value. It is for module-level values."""
         self._create = create
-        self._values: dict[object, T] = {}
+        self._values: dict[_Process, T] = {}
+        if disown is not None:
+            _registries.append((self._values, disown))
 
     def get(self) -> T:
-        detect_fork()
+        process = detect_fork()
         try:
-            return self._values[_generation]
+            return self._values[process]
         except KeyError:
             # Threads may race to create the value, but all of them get the first one stored.
-            return self._values.setdefault(_generation, self._create())
+            return self._values.setdefault(process, self._create())
 
 
-# Identifies this process. Unlike a process ID, it cannot recur in a descendant.
-_generation = object()
-
-
-def in_child(handler: Callable[[], None]) -> Callable[[], None]:
-    """Registers a function that runs in the child after each fork."""
-    _handlers.append(handler)
-    return handler
-
-
-def detect_fork() -> None:
-    """Runs the handlers once per fork. A server written in C, such as uWSGI, bypasses Python's hooks."""
-    global _pid, _generation
-    if os.getpid() != _pid:
-        _generation, _pid = object(), os.getpid()
-        for handler in _handlers:
-            handler()
+def detect_fork() -> _Process:
+    """Disowns the parent's values. A server written in C, such as uWSGI, bypasses Python's fork hooks."""
+    global _current
+    known = _current
+    if known.pid == os.getpid():
+        return known
+    child = known.children.setdefault(os.getpid(), _Process())
+    if not is_held_by_caller(child.cleanup):
+        with child.cleanup:  # Until it is done, an inherited hold would look valid to other threads.
+            for values, disown in _registries:
+                if known in values:
+                    disown(values.pop(known))
+            _current = child
+    return child
 
 
 def inherited_reason() -> str:

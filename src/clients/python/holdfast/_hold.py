@@ -7,6 +7,7 @@ import contextlib
 import contextvars
 import functools
 import sys
+import threading
 import time
 import warnings
 import weakref
@@ -20,7 +21,7 @@ from ._clock import now
 from ._concurrency import AwaitableEvent
 from ._errors import Json, expect_success, lost_error
 from ._events import CallEvent, Hooks, LockEvent, call_hook, emit
-from ._fork import PerProcess, detect_fork
+from ._fork import PerProcess, detect_fork, inherited_reason
 from ._loss import CLOSED, NOT_ACQUIRED, RELEASED, Loss
 from ._outcomes import has_term_failed, outcome_of
 from ._owners import Caller, Owner, Registry, current_caller, identify
@@ -30,8 +31,6 @@ from ._runtime import Lifecycle, Runtime
 from ._session import Session
 
 F = TypeVar("F", bound=Callable[..., Any])
-
-registry: Registry[Hold] = Registry()
 
 # The holds whose `with` blocks were entered in this context. Tasks that a block starts inherit them.
 _entered: contextvars.ContextVar[tuple[weakref.ref[Hold], ...]] = contextvars.ContextVar(
@@ -196,7 +195,7 @@ class Hold:
             if self._blocks == 0:
                 self.release()
             self.check()
-        with registry.mutex:
+        with registry.get().mutex:
             self._blocks += 1
         if pair is not None:
             pair.hold = self
@@ -214,7 +213,7 @@ class Hold:
     def _leave(self, error_type: object) -> bool:
         """Ends one `with` block. Returns true if no other one uses the hold."""
         outcome = self._outcome_after(error_type)
-        with registry.mutex:
+        with registry.get().mutex:
             self._blocks = max(0, self._blocks - 1)
             if self._blocks == 0:
                 self._outcome = outcome
@@ -328,7 +327,7 @@ class Hold:
     def _unregister(self) -> None:
         caller, self._caller = self._caller, None
         if caller is not None:
-            registry.remove(caller, self)
+            registry.get().remove(caller, self)
         self._state.holds.pop(self, None)
         if self._runtime is not None:
             self._runtime.blocks.pop(self, None)
@@ -353,7 +352,7 @@ class Hold:
     def _stop(self) -> Release | None:
         """Ends the hold in this process, without blocking. Returns None if that has already happened."""
         self._loss()
-        with registry.mutex:
+        with registry.get().mutex:
             if self._is_left or self._grant is None:
                 return None
             self._is_left, loss, self._why = True, self._why, self._why or RELEASED
@@ -448,7 +447,7 @@ class LockState:
         """Ends the holds that an exit releases. Without `hold`, it ends none that may still be in use."""
         detect_fork()
         hold = hold or self._own_lost_hold()
-        with registry.mutex:
+        with registry.get().mutex:
             ending = [] if hold is None else [hold]
             if hold is None:
                 self.unpaired_exits += 1
@@ -541,3 +540,23 @@ def _is_in_task() -> bool:
         return asyncio.current_task() is not None
     except RuntimeError:
         return False
+
+
+def _disown_holds(inherited: Registry[Hold]) -> None:
+    """Marks every inherited hold as lost, including those of other threads, whose generators may run here."""
+    for caller, holds in list(inherited.holds.items()):
+        for hold in holds:
+            state = hold._state
+            hold._why, hold._owner, hold._permits_owner = hold._why or Loss(inherited_reason()), None, None
+            hold._unreported.clear()
+            # A thread that exists only in the parent may hold the mutex of an old event.
+            hold.lost, state.lost, state.unpaired_exits = AwaitableEvent(), AwaitableEvent(), 0
+            hold.lost.set()
+            if caller.thread == threading.get_ident():
+                registry.get().add(caller, hold)
+            else:
+                hold._unregister()
+                state.unpaired = [each for each in state.unpaired if each is not hold]
+
+
+registry: PerProcess[Registry[Hold]] = PerProcess(Registry, _disown_holds)

@@ -18,7 +18,7 @@ import urllib.parse
 import weakref
 from typing import Callable, NamedTuple, TypeVar
 
-from ._fork import in_child
+from ._fork import PerProcess
 from ._handshakes import Handshake, Handshakes
 from ._lookup import lookup
 from ._signals import reraise_if_from_handler
@@ -155,7 +155,7 @@ class _Connection:
         self._buffer = bytearray()
         self._tick: Tick = _never
         self._next_slice: Callable[[], float] | None = None
-        _connections.add(self)
+        _connections.get().add(self)
 
     def close(self) -> None:
         if self._socket is not None:
@@ -337,11 +337,10 @@ def _never() -> None:
     """The tick of an idle connection."""
 
 
-_connections: weakref.WeakSet[_Connection] = weakref.WeakSet()
-
-
-@in_child
-def _close_inherited() -> None:
+def _close_inherited(connections: weakref.WeakSet[_Connection]) -> None:
     """Closes the child's descriptors, which sends nothing and leaves the parent's connections intact."""
-    for connection in list(_connections):
+    for connection in list(connections):
         connection.close()
+
+
+_connections = PerProcess(weakref.WeakSet, _close_inherited)

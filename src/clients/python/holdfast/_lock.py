@@ -16,7 +16,7 @@ from ._arguments import Target
 from ._concurrency import AwaitableEvent
 from ._errors import HoldfastError, NotAcquired
 from ._events import FailedWait, Hooks, LockEvent, emit, emit_failed_wait, outcome_without_grant
-from ._fork import PerProcess, detect_fork
+from ._fork import PerProcess
 from ._hold import Hold, LockState, enclosing_blocks, registry
 from ._loss import NOT_ACQUIRED
 from ._owners import Caller, choose_owner, current_caller, named_owner, stack_of
@@ -50,7 +50,9 @@ class Lock:
 
     @property
     def _live_hold(self) -> Hold | None:
-        own = [hold for hold in registry.of(current_caller()) if hold._state is self._state and hold.fence]
+        own = [
+            hold for hold in registry.get().of(current_caller()) if hold._state is self._state and hold.fence
+        ]
         return own[-1] if own else next((hold for hold in list(self._state.holds) if hold.fence), None)
 
     @property
@@ -134,7 +136,6 @@ class Lock:
         return await self._enter_async(pair_for(frame), frame)
 
     def _enter(self, pair: Pair | None, frame: FrameType | None) -> Hold:
-        detect_fork()
         caller = current_caller()
         # Waiting blocks the event loop. If another of its tasks has the lock, the wait would never end.
         if self._wait == 0 or caller.task is None or not _has_other_task(caller):
@@ -206,7 +207,7 @@ class _Call:
             hold._call_started = self._started
         if pair is None and target.overdue_after_ms is not None:
             raise TypeError("overdue_after needs a `with` block, because release() reports no outcome")
-        enclosing, owner = registry.of(caller), None
+        enclosing, owner = registry.get().of(caller), None
         if lock._holder is None and wait != 0:
             _check_not_nested(hold, enclosing)
         self._frame = frame
@@ -230,7 +231,7 @@ class _Call:
         if not lock._state.holds:
             lock._state.lost.clear()
         hold._caller, lock._state.holds[hold] = caller, None
-        registry.add(caller, hold)
+        registry.get().add(caller, hold)
 
     def admit(self) -> None:
         """Follows the registration, so that a concurrent shutdown either finds the call or is noticed."""
@@ -272,7 +273,7 @@ class _Call:
             self._pair.hold, self._hold._blocks = self._hold, 1
         else:
             self._hold._report_call("acquired")
-            with registry.mutex:
+            with registry.get().mutex:
                 self._lock._state.unpaired.append(self._hold)
         self._hold._interrupt, self._hold._enclosing = None, []
         return self._hold
@@ -296,7 +297,7 @@ def _has_other_task(caller: Caller) -> bool:
     """Returns true if another task on the caller's thread holds a lock or waits for one."""
     return any(
         other.thread == caller.thread and other != caller and not all(each.lost.is_set() for each in holds)
-        for other, holds in list(registry.holds.items())
+        for other, holds in list(registry.get().holds.items())
     )
 
 

@@ -38,9 +38,6 @@ class Registry(Generic[H]):
     """All holds of this process that are held or waiting, by caller, oldest first."""
 
     def __init__(self) -> None:
-        self.reset()
-
-    def reset(self) -> None:
         # Never held across a wait, so it is harmless if it predates gevent's patch.
         self.mutex = threading.RLock()
         self.holds: dict[Caller, list[H]] = {}

@@ -22,7 +22,7 @@ from ._clock import now
 from ._concurrency import start_thread
 from ._errors import HoldfastError, Json, expect_success
 from ._events import StateReporter
-from ._fork import in_child, inherited_reason
+from ._fork import PerProcess, inherited_reason
 from ._identity import REPLACED
 from ._lapse import RenewalHistory
 from ._lease import deadline_of, lease_of
@@ -76,7 +76,7 @@ class Session:
         self.lease = lease_of(sent, view)
         self._history = RenewalHistory(sent)
         self.poller = ClaimPoller(self.nodes, self.id, view["revision"], self.end)
-        _sessions.add(self)
+        _sessions.get().add(self)
         self.nodes.cluster.listeners[self._handle_replacement] = None
         try:
             start_thread(self._watch_deadlines, "deadlines")
@@ -381,14 +381,12 @@ class Session:
             self.nodes.request("DELETE", f"/v1/sessions/{self.id}", timeout=2)
 
 
-_sessions: weakref.WeakSet[Session] = weakref.WeakSet()
-
-
-@in_child
-def _disown_sessions() -> None:
-    for session in list(_sessions):
-        session._mutex = (
-            threading.Condition()
-        )  # A thread that exists only in the parent may hold the old one.
+def _disown_sessions(sessions: weakref.WeakSet[Session]) -> None:
+    for session in list(sessions):
+        # A thread that exists only in the parent may hold the old mutex.
+        session._mutex = threading.Condition()
         session.end_reason = Loss(inherited_reason())
         session.poller.disown()
+
+
+_sessions = PerProcess(weakref.WeakSet, _disown_sessions)

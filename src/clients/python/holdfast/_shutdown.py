@@ -27,7 +27,7 @@ def deadlines_after(seconds: float | None) -> tuple[float, float]:
 
 def holds_in_use(lifecycle: Lifecycle) -> list[Hold]:
     """Returns the holds that are being acquired, are valid, or have a running `with` block."""
-    holds = [hold for holds in list(registry.holds.values()) for hold in holds]
+    holds = [hold for holds in list(registry.get().holds.values()) for hold in holds]
     return [
         hold
         for hold in holds

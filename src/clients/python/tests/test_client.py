@@ -19,6 +19,7 @@ import socket
 import sys
 import threading
 import time
+import warnings
 from concurrent.futures import ThreadPoolExecutor
 from datetime import timedelta
 
@@ -958,6 +959,33 @@ def test_keep_error_releases_the_lock_after_an_unprintable_exception():
     with contextlib.suppress(Exception), h.lock(A, overdue_after=60, keep_error=True):
         raise UnprintableError
     assert other.holders(A) == []
+
+
+def test_threads_keep_their_holds_during_the_cleanup_after_a_fork_in_c():
+    inherited = h.lock(A).acquire()
+    warnings.simplefilter("ignore", DeprecationWarning)  # About forking with threads.
+    getpid, parent = os.getpid, os.getpid()
+    os.getpid = lambda: parent  # Hides the fork from Python's hooks, which uWSGI does not call.
+    child = os.fork()
+    os.getpid = getpid
+    if child:
+        assert os.waitpid(child, 0)[1] == 0
+        return
+    close, holds = _http._Connection.close, []
+    racer = threading.Thread(target=lambda: holds.append(h.lock(B).acquire()))
+
+    def close_slowly(connection):
+        _http._Connection.close = close
+        racer.start()
+        racer.join(1)
+        close(connection)
+
+    _http._Connection.close = close_slowly
+    with raises(LockLost):
+        inherited.check()
+    racer.join()
+    holds[0].release()
+    os._exit(0)
 
 
 if __name__ == "__main__":
