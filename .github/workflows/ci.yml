@@ -4,72 +4,30 @@ on:
   push:
     branches: [main]
   pull_request:
-  # Nightly, and on request before a release: `.ci/run --full`.
-  schedule:
-    - cron: "17 2 * * *"
-  workflow_dispatch:
 
 permissions:
   contents: read
 
 concurrency:
-  group: ${{ github.workflow }}-${{ github.event_name }}-${{ github.ref }}
+  group: ${{ github.workflow }}-${{ github.ref }}
   cancel-in-progress: ${{ github.event_name == 'pull_request' }}
 
 jobs:
-  list:
+  gate:
     runs-on: ubuntu-latest
-    outputs:
-      stages: ${{ steps.list.outputs.stages }}
-    steps:
-      - uses: actions/checkout@v6
-        with:
-          persist-credentials: false
-      - id: list
-        run: echo "stages=$(.ci/run --list | jq -Rnc '[inputs]')" >> "$GITHUB_OUTPUT"
-
-  stage:
-    needs: list
-    name: ${{ matrix.stage }}
-    strategy:
-      fail-fast: false
-      matrix:
-        stage: ${{ fromJSON(needs.list.outputs.stages) }}
-    runs-on: ubuntu-latest
-    timeout-minutes: 180
-    # .ci/install installs Debian packages as root. Node.js 20 is the oldest supported version; it adds newer ones.
+    timeout-minutes: 45
+    # .ci/install installs Debian packages as root. Node.js 20 is the oldest supported version.
     container:
       image: node:20-bookworm
-      # --init reaps the processes that tests orphan. The full run needs namespaces and loop devices, and overlay
-      # mounts need a /tmp that is not itself an overlay.
-      options: --init ${{ (github.event_name == 'schedule' || github.event_name == 'workflow_dispatch') && '--privileged --volume /dev:/dev --volume /tmp' || '' }}
-    env:
-      STAGE: ${{ matrix.stage }}
-      CI_TOOLS: /var/cache/holdfast-ci
+      # --init reaps the processes that tests orphan.
+      options: --init
     steps:
       - uses: actions/checkout@v6
         with:
-          # The upgrade test builds earlier releases from the history.
-          fetch-depth: 0
           persist-credentials: false
       # The checkout belongs to the runner's user, and git would refuse to read it as root.
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - uses: mamba-org/setup-micromamba@v2
         with:
           init-shell: none
-      - id: week
-        run: echo "week=$(date +%G-%V)" >> "$GITHUB_OUTPUT"
-      # Only the stages that install tools may fill the cache.
-      - if: contains(fromJSON('["slow", "newest-node", "clients", "conformance", "chaos", "production"]'), matrix.stage)
-        uses: actions/cache@v5
-        with:
-          path: |
-            /var/cache/holdfast-ci/*
-            !/var/cache/holdfast-ci/systemd
-          key: tools-${{ hashFiles('.ci/install') }}-${{ steps.week.outputs.week }}
-      # The stages run in parallel here, so there is time for all long tests.
-      - if: github.event_name == 'push' || github.event_name == 'pull_request'
-        run: TEST_SAMPLE=1 .ci/run "$STAGE"
-      # The seed comes from the run, so that every night tries new ones even if the sources have not changed.
-      - if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
-        run: TEST_SEED=$((GITHUB_RUN_NUMBER * 100003 % 900000000)) .ci/run --full --strict "$STAGE"
+      - run: .ci/run

@@ -55,12 +55,17 @@ export const runtimes: readonly Client[] = Object.entries({
   }),
 }));
 
-export const clients: readonly Client[] = [
+/** The product's own clients, which the gate tests. */
+export const productClients: readonly Client[] = [
   { name: "TypeScript", prepare: () => nodeDriver("typescript.mjs") },
   { name: "Python", skipReason: pythonSkipReason, prepare: pythonDriver },
   { name: "Go", skipReason: goSkipReason, prepare: goDriver },
   { name: "Java", skipReason: javaSkipReason(), prepare: javaDriver },
   { name: "holdfast run", prepare: () => nodeDriver("run.mjs") },
+];
+
+export const clients: readonly Client[] = [
+  ...productClients,
   { name: "client.mjs", prepare: () => nodeDriver("example.mjs") },
   kazoo,
 ];

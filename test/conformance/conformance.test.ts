@@ -2,9 +2,7 @@
 import { readFileSync } from "node:fs";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import type { Cluster } from "../support/cluster.ts";
-import { sampleOf } from "../support/sample.ts";
-import { testSeed } from "../support/seed.ts";
-import { type Client, clients, runtimes } from "./clients.ts";
+import { type Client, clients, productClients, runtimes } from "./clients.ts";
 import { Driver, type DriverCommand } from "./driver.ts";
 import { documentedFeatures, type Feature } from "./features.ts";
 import { scenarios } from "./scenarios/index.ts";
@@ -12,8 +10,11 @@ import { runScenario, startCluster } from "./scene.ts";
 import { driverWithBug, type SeededBug, seededBugs } from "./seeded-bugs.ts";
 
 const { CONFORMANCE_DRIVER: ownDriver, CONFORMANCE_CLIENT: chosenName } = process.env;
-const isFullRun = ownDriver === undefined && chosenName === undefined;
-const known = isFullRun && !process.env["CONFORMANCE_RUNTIMES"] ? clients : [...clients, ...runtimes];
+const isGate = process.env["CONFORMANCE_GATE"] !== undefined;
+const isOneClient = ownDriver !== undefined || chosenName !== undefined;
+const isFullRun = !isGate && !isOneClient;
+const defaults = isGate ? productClients : clients;
+const known = isOneClient || process.env["CONFORMANCE_RUNTIMES"] ? [...clients, ...runtimes] : defaults;
 const chosen: readonly Client[] =
   ownDriver === undefined
     ? known.filter(({ name }) => chosenName === undefined || name.toLowerCase() === chosenName.toLowerCase())
@@ -76,7 +77,7 @@ function testSeededBug(bug: SeededBug): void {
 
 // These bugs show for a few seconds only, so they must not compete for the CPU with starting clusters.
 describe.runIf(isFullRun)("seeded bugs:", () => {
-  for (const bug of sampleOf(seededBugs.filter(({ hangs }) => !hangs))) testSeededBug(bug);
+  for (const bug of seededBugs.filter(({ hangs }) => !hangs)) testSeededBug(bug);
 });
 
 /**
@@ -91,16 +92,16 @@ function interleaved<T>(items: readonly T[]): readonly T[] {
 }
 
 describe("conformance:", () => {
-  if (isFullRun) for (const bug of sampleOf(seededBugs.filter(({ hangs }) => hangs))) testSeededBug(bug);
+  if (isFullRun) for (const bug of seededBugs.filter(({ hangs }) => hangs)) testSeededBug(bug);
 
-  // Even a sample has every scenario, and gives each client a share of them.
-  const tests = scenarios.flatMap((scenario, i) => {
+  const tests = scenarios.flatMap((scenario) => {
+    if (isGate && scenario.isCostly) return [];
     const able = prepared.filter(
       ({ only, features }) =>
         only?.includes(scenario) !== false &&
         (scenario.needs ?? []).every((feature) => features?.includes(feature) !== false),
     );
-    return sampleOf(able, testSeed + i).map((client) => ({ scenario, ...client }));
+    return able.map((client) => ({ scenario, ...client }));
   });
   for (const { scenario, name, skipReason, command } of interleaved(tests)) {
     const title = `${name} ${scenario.title}`;

@@ -12,6 +12,8 @@ export interface Scenario {
   /** The rule, as a sentence whose subject is the client. */
   readonly title: string;
   readonly needs?: readonly Feature[];
+  /** True if the scenario takes too much time for the gate. */
+  readonly isCostly?: true;
   /** Why the scenario cannot run on this machine, or undefined if it can. */
   readonly skipReason?: string | undefined;
   /** If set, the scenario gets a cluster of its own, which it may damage. Otherwise scenarios share one. */

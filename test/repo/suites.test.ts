@@ -4,8 +4,7 @@ import { join } from "node:path";
 import { globSync } from "tinyglobby";
 import { expect, it } from "vitest";
 import { root } from "../support/root.ts";
-import { sampleOf } from "../support/sample.ts";
-import { longFiles, suites } from "../support/suites.ts";
+import { suites } from "../support/suites.ts";
 
 /** A test file has a test's name, or declares a test at its top level. */
 function isTestFile(path: string): boolean {
@@ -22,26 +21,4 @@ it("every test file is in exactly one suite", () => {
 
   expect(files).toContain("test/repo/suites.test.ts");
   expect(assigned.sort(), "see Tests in CONTRIBUTING.md").toEqual(files.sort());
-});
-
-it("every sampled file is in its suite", () => {
-  for (const [name, { include, exclude }] of Object.entries(suites)) {
-    const files = globSync(include, { cwd: root, ignore: exclude });
-
-    expect((longFiles[name as keyof typeof suites] ?? []).filter((file) => !files.includes(file))).toEqual(
-      [],
-    );
-  }
-});
-
-it.each([1, 2, 3, 7])("three consecutive seeds sample all of %i items, and each samples some", (length) => {
-  const items = Array.from({ length }, (_, i) => i);
-
-  const samples = [41, 42, 43].map((seed) => sampleOf(items, seed, 3));
-
-  expect(new Set(samples.flat())).toEqual(new Set(items));
-  for (const sample of samples) {
-    expect(sample.length).toBeGreaterThan(0);
-    expect(sample.length).toBeLessThanOrEqual(Math.ceil(length / 3));
-  }
 });

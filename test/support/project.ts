@@ -3,8 +3,7 @@ import { execFileSync } from "node:child_process";
 import { dirname, join, relative, resolve } from "node:path";
 import type { Plugin, TestUserConfig, ViteUserConfig } from "vitest/config";
 import { root } from "./root.ts";
-import { sampleOf } from "./sample.ts";
-import { longFiles, suites } from "./suites.ts";
+import { suites } from "./suites.ts";
 
 // `.ci/run` builds once for all stages.
 if (!process.env["TEST_BUILT"])
@@ -33,14 +32,12 @@ const alias = {
 };
 
 export function projectOf(name: keyof typeof suites, overrides: TestUserConfig = {}): ViteUserConfig {
-  const long = longFiles[name] ?? [];
   return {
     plugins: [built],
     resolve: { alias },
     test: {
       name,
-      include: suites[name].include,
-      exclude: [...suites[name].exclude, ...long.filter((file) => !sampleOf(long).includes(file))],
+      ...suites[name],
       pool: "forks",
       // Workers keep their module cache between files, so a test must clean up any module state that it changes.
       isolate: false,

@@ -38,7 +38,7 @@ function pathOf({ moduleId }: TestModule): string {
 
 /** Replays the whole file, because its tests may share a cluster or a random number generator. */
 function replayCommand(module: TestModule): string {
-  const variables = ["TEST_SEED", "TEST_SCALE", "TEST_SAMPLE"].flatMap((name) =>
+  const variables = ["TEST_SEED", "TEST_SCALE"].flatMap((name) =>
     process.env[name] === undefined ? [] : [`${name}=${process.env[name]}`],
   );
   const config = relative(root, module.project.vitest.vite.config.configFile ?? "");

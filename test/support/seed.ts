@@ -1,6 +1,6 @@
 /**
  * The seed of all randomized tests. It is fixed by default, so that `npm test` does not fail on an unrelated
- * change. `.ci/run` sets `TEST_SEED` to a value that depends on the sources.
+ * change. `.ci/run --full` sets `TEST_SEED` to a new value in each run.
  */
 const given = process.env["TEST_SEED"] ?? "1";
 

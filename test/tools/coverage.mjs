@@ -18,7 +18,16 @@ function defaultSelection() {
 }
 
 const selection = process.argv.length > 2 ? process.argv.slice(2) : defaultSelection();
-const args = ["vitest", "run", "--coverage", "--project=quick", "--project=slow", ...selection];
+// Instrumented code is several times slower.
+const args = [
+  "vitest",
+  "run",
+  "--coverage",
+  "--testTimeout=600000",
+  "--project=quick",
+  "--project=slow",
+  ...selection,
+];
 // If the build fails, the previous run's figures must not be printed.
 rmSync("coverage", { recursive: true, force: true });
 process.exitCode = spawnSync("npx", args, { stdio: "inherit" }).status ?? 1;

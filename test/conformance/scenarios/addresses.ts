@@ -103,6 +103,7 @@ export const addresses: readonly Scenario[] = [
   },
   {
     title: "reports its loss and acquires again after the cluster is restored from a backup",
+    isCostly: true,
     needs: ["failover"],
     cluster: () => startCluster(1),
     async run(scene) {

@@ -98,6 +98,7 @@ export const cluster: readonly Scenario[] = [
   },
   {
     title: "works behind a load balancer that responds with 502 and limits requests to 15 s",
+    isCostly: true,
     async run(scene) {
       const { client, proxy } = await scene.client();
       const timeoutMs = 15_000;

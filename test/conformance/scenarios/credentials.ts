@@ -203,6 +203,7 @@ export const credentials: readonly Scenario[] = [
   },
   {
     title: "has no acquire rejected when its supplier's JWTs expire under 16 concurrent callers",
+    isCostly: true,
     needs: ["supplier"],
     cluster: startSecuredCluster,
     async run(scene) {

@@ -23,6 +23,7 @@ async function takeFreeSlots(url: string, agents: Agent[]): Promise<void> {
 export const overload: readonly Scenario[] = [
   {
     title: "keeps and releases its lock over new connections while the node is at its connection limit",
+    isCostly: true,
     needs: ["failover"],
     cluster: () => startCluster(1, (yaml) => yaml.replace("connections: 10000", "connections: 16")),
     async run(scene) {

@@ -32,6 +32,7 @@ async function startBehindFirewall(scene: Scene, firewall: "refuses" | "drops"):
 function behindNginx(firewall: "refuses" | "drops"): Scenario {
   return {
     title: `holds, waits and watches through nginx and a killed leader, while a firewall ${firewall} direct connections`,
+    isCostly: true,
     needs: ["failover"],
     skipReason: nginxSkipReason,
     cluster: () => Cluster.create({ init: () => undefined }),

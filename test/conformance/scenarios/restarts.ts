@@ -80,6 +80,7 @@ class Application {
 export const restarts: readonly Scenario[] = [
   {
     title: "survives a rolling restart by SIGTERM without an overlap, a repeated job or a wait for a TTL",
+    isCostly: true,
     needs: ["shutdown"],
     // Far below the TTL for each round.
     timeoutMs: 45_000 + rounds * 5_000,

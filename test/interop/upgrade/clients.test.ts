@@ -10,7 +10,6 @@ import type { DriverCommand } from "../../conformance/driver.ts";
 import { expectToSurvive } from "../../conformance/scenarios/cluster.ts";
 import { Scene } from "../../conformance/scene.ts";
 import { root } from "../../support/root.ts";
-import { sampleOf } from "../../support/sample.ts";
 import { temporaryDirectory } from "../../support/temporary-directory.ts";
 import { pause } from "../../support/wait.ts";
 import { goEnvironment, goSkipReason } from "../go/go.ts";
@@ -19,7 +18,7 @@ import { startCluster } from "./releases.ts";
 
 const ttlMs = 12_000;
 
-for (const release of sampleOf(releases.slice(-2)))
+for (const release of releases.slice(-2))
   it(`clients and nodes of this build and of release ${release} keep holds and waits through a failover`, async ({
     skip,
   }) => {

@@ -16,7 +16,6 @@ import { addUsedFeatures } from "../../compat/features.ts";
 import { readRecording, releases } from "../../compat/recording.ts";
 import { type Cluster, type ClusterNode, eventually } from "../../support/cluster.ts";
 import { program as currentProgram } from "../../support/root.ts";
-import { sampleOf } from "../../support/sample.ts";
 import { testSeed as seed } from "../../support/seed.ts";
 import { Api } from "./api.ts";
 import { createLongLivedClaims, type LongLivedClaims } from "./long-lived-claims.ts";
@@ -25,7 +24,7 @@ import { startCluster } from "./releases.ts";
 import { expectSharedJobs } from "./shared-jobs.ts";
 import { Workload } from "./workload.ts";
 
-for (const release of sampleOf(releases.slice(-2)))
+for (const release of releases.slice(-2))
   it(`a cluster on release ${release} loses no state in a rolling upgrade (seed ${seed})`, async ({
     skip,
   }) => {

@@ -12,7 +12,6 @@ import { spawn } from "node:child_process";
 import { availableParallelism } from "node:os";
 import { join } from "node:path";
 import { shellQuote } from "../../../src/base/shell-quote.ts";
-import { sampleOf } from "../../support/sample.ts";
 import { copyWithBug } from "../sim/patched.ts";
 import { scopeOf } from "./scope.ts";
 import { defaultScopes, nightlyScopes, type SeededRaftBug, seededRaftBugs } from "./scopes.ts";
@@ -123,7 +122,7 @@ if (flags.has("--json")) {
 else {
   const scopes = flags.has("--nightly") ? [...nightlyScopes, ...defaultScopes] : defaultScopes;
   await exploreAll([
-    ...sampleOf(scopes).map((scope) => ({ scope })),
-    ...sampleOf(seededRaftBugs).map((fault) => ({ scope: fault.scope, fault })),
+    ...scopes.map((scope) => ({ scope })),
+    ...seededRaftBugs.map((fault) => ({ scope: fault.scope, fault })),
   ]);
 }
