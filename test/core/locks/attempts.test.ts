@@ -44,6 +44,23 @@ class Steps extends Bench {
   }
 }
 
+it.each([
+  ["accepts a step's lease from the holder's access token", "own", true],
+  ["ignores a step's lease from another access token", "other", false],
+] as const)("a hold %s", (_, owner, isAccepted) => {
+  const steps = new Steps();
+  const realms = { own: steps.token("own"), other: steps.token("other") };
+  steps.open("holder", { realm: realms.own });
+  steps.acquire("holder", "job", { lock: "b" });
+  steps.open("lease", { realm: realms[owner] });
+  const { ref } = steps.session("lease");
+
+  steps.start("x", { sessionId: "holder", claimId: "job", leaseRef: ref });
+
+  const leaseRefs = steps.state.attempts.get("job")?.attempts.map(({ leaseRef }) => leaseRef);
+  expect(leaseRefs).toEqual([isAccepted ? ref : undefined]);
+});
+
 describe("a killed step", () => {
   it.each([
     ["does not undo the success of its retry", false, [0, "lost", "succeeded"]],

@@ -1,4 +1,4 @@
-/** The record of finished work may use a part of the leader's reserve. */
+/** Releases may use the leader's reserve, and the record of finished work a part of it. */
 import { expect, it } from "vitest";
 import type { Proposal } from "../../../src/server/node/contract.ts";
 import {
@@ -39,6 +39,48 @@ it.each([
 
   expect(admit(load, key, number, report)).toEqual(["ok", "ok", "ok"]);
   expect(admit(load, ...others)).toEqual([limit, limit, limit]);
+});
+
+/** The type checker requires an entry for each new command. */
+const usesReserve: Readonly<Record<Proposal["kind"], boolean>> = {
+  release: true,
+  shrink: true,
+  cancel: true,
+  "close-session": true,
+  "kill-session": true,
+  "kill-gone-session": true,
+  revoke: true,
+  "end-hand-back": true,
+  "report-job": true,
+  "write-note": true,
+  "change-keys": true,
+  found: false,
+  "advance-time": false,
+  "forget-claims": false,
+  "open-session": false,
+  "keep-alive": false,
+  acquire: false,
+  "start-attempt": false,
+  "start-job": false,
+  "remove-job": false,
+  "reserve-note": false,
+  "remove-notes": false,
+  "set-semaphore": false,
+  "delete-semaphore": false,
+  "set-settings": false,
+  "set-token": false,
+  "delete-token": false,
+  "raise-version": false,
+};
+
+it.each(Object.entries(usesReserve))("a leader at a limit accepts a job's %s: %s", (kind, isAccepted) => {
+  const admit = createLeader();
+  // These are all the fields that admission reads.
+  const proposal = { ...key, keys: [], kind } as Proposal;
+
+  const results = [fullLog, fullQueue].flatMap((load) => admit(load, proposal));
+
+  expect(results).toEqual(isAccepted ? ["ok", "ok"] : ["log-full", "queue"]);
 });
 
 it("records leave most of the queue's reserve to releases", () => {
