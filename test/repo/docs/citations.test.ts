@@ -135,7 +135,7 @@ it.each([
   ["an unknown rule in a list", "// Guarantees rules 4 and 99", "rules 4 and 99"],
   ["an unknown invariant", 'assert(isFree, "a lock is free (I99)");', "I99"],
   ["an unknown fault code", 'it("the vote survives (E99)", () => {', "E99"],
-  ["an unknown checker rule", 'killedBy: ["L9-never-at-all"]', "L9-never-at-all"],
+  ["an unknown checker rule", 'rule: "L9-never-at-all"', "L9-never-at-all"],
 ])("the citation check flags %s", (_, text, cited) => {
   const unresolved = citationsIn("src/core/locks/example.ts", text).filter(({ isFound }) => !isFound);
 

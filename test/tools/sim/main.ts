@@ -127,7 +127,9 @@ async function showFirst(
     });
     if (violation === undefined) continue;
     const atMs = isBrokenOff ? simulatedMs : undefined;
-    process.stdout.write(`${JSON.stringify({ seed, rule: violation.rule, atMs })}\n`);
+    process.stdout.write(
+      `${JSON.stringify({ seed, rule: violation.rule, message: violation.message, atMs })}\n`,
+    );
     return 1;
   }
   return 0;

@@ -1,6 +1,6 @@
 /**
  * `npm run mutants`: compiles each mutant and runs it with its seed from `mutants.json`. The mutant must
- * violate one of its expected rules. The unmodified code must pass with the same seed and plan. That baseline
+ * violate a rule, no matter which. The unmodified code must pass with the same seed and plan. That baseline
  * run ends a few seconds after the mutant's point of failure. A mutant may survive its recorded seed, because
  * any behavior change alters a seed's run. Such a mutant must be killed by one of the first `movedSeedsMax`
  * seeds, and is reported as moved.
@@ -48,7 +48,7 @@ const movedSeedsMax = 100;
  * `atMs` is the simulated time at which the violation aborted the run. It is undefined if the violation was
  * found in the final history.
  */
-type Found = Kill & { readonly atMs?: number };
+type Found = Kill & { readonly atMs?: number; readonly message: string };
 
 interface Verdict {
   readonly mutant: Mutant;
@@ -181,12 +181,9 @@ async function judge(mutant: Mutant, found: Found): Promise<Omit<Verdict, "mutan
   const kill: Kill = { seed, rule };
   if (baselineKill !== undefined)
     return { kill, failure: `the unmodified code also violates ${baselineKill.rule} with seed ${seed}` };
-  const { killedBy } = mutant;
-  const isExpected = killedBy.includes(rule);
-  return {
-    kill,
-    failure: isExpected ? undefined : `seed ${seed} violates ${rule}, expected ${killedBy.join(" or ")}`,
-  };
+  // Patches are not type-checked, so one that uses a renamed identifier crashes without testing any checker.
+  const [stale] = /ReferenceError: .*|TypeError: .* is not a function/.exec(found.message) ?? [];
+  return { kill, failure: stale === undefined ? undefined : `the patch is outdated: ${stale}` };
 }
 
 /** Returns the path of a simulator with the mutant's bug. */

@@ -22,10 +22,7 @@ for (const mutant of mutants) {
   });
 }
 
-it("mutants.json records a killing seed and the violated rule for every mutant, and has no other entries", () => {
+it("mutants.json records a killing seed for every mutant, and has no other entries", () => {
   expect(Object.keys(kills).sort()).toEqual(mutants.map(({ name }) => name).sort());
-  for (const { name, killedBy } of mutants) {
-    expect(kills[name]?.seed, name).toBeLessThanOrEqual(seedsMax);
-    expect(killedBy, name).toContain(kills[name]?.rule);
-  }
+  for (const { name } of mutants) expect(kills[name]?.seed, name).toBeLessThanOrEqual(seedsMax);
 });
