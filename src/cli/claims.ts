@@ -65,8 +65,7 @@ export class WaitDeadline {
     this.#waitMs = waitMs;
   }
 
-  leftMs(): number | undefined {
-    const nowMs = performance.now();
+  leftMs(nowMs: number): number | undefined {
     this.#startedMs ??= nowMs;
     return this.#waitMs && Math.max(0, this.#waitMs - Math.floor(nowMs - this.#startedMs));
   }
@@ -93,7 +92,7 @@ export async function claim(request: ClaimRequest): Promise<HeldClaim> {
       {
         ...request,
         metadata,
-        waitMs: deadline.leftMs(),
+        waitMs: deadline.leftMs(client.host.readClocks().monotonicMs),
         trackCleanup: (work) => void cleanups.push(work),
         onRunHold: (blocker) => waiting(waitingBehind(blocker)),
       },
@@ -109,7 +108,8 @@ export async function claim(request: ClaimRequest): Promise<HeldClaim> {
   } catch (error) {
     // A session opened for this claim is closed afterward, which also ends the claim. If the session is
     // borrowed, wait until the claim has been released.
-    if (session.kind !== "own") await Promise.race([Promise.all(cleanups), sleep(releaseMsMax)]);
+    if (session.kind !== "own")
+      await Promise.race([Promise.all(cleanups), sleep(releaseMsMax, undefined, client.host)]);
     throw error instanceof HoldfastError ? libraryFailure(error, session) : error;
   }
 }

@@ -11,13 +11,13 @@ import {
   NoResponse,
   type RequestsOptions,
 } from "../clients/typescript/routing/index.ts";
-import { caFor, tokenFor } from "../clients/typescript/transport/index.ts";
+import { caFor, machineHost, tokenFor } from "../clients/typescript/transport/index.ts";
 import type { ApiResponse } from "../clients/typescript/values/index.ts";
 import { type FieldName, mustSucceed, type TypedResponse } from "./api-failure.ts";
 import { CliError, exitCodes, usageError } from "./exit-codes.ts";
 import { age } from "./messages.ts";
 import type { ClientFlags } from "./options.ts";
-import { createOutput } from "./output.ts";
+import { createOutput, type Output } from "./output.ts";
 
 export type { ApiRequest } from "../clients/typescript/routing/index.ts";
 export type { ApiResponse } from "../clients/typescript/values/index.ts";
@@ -28,9 +28,9 @@ export function connect(
   options: ClientFlags,
   defaultEndpoints: readonly string[] = localEndpoints,
   {
-    isQuiet = false,
+    note = createOutput(options.output ?? "text").note,
     ...more
-  }: Pick<RequestsOptions, "refusedRounds" | "usesFullTimeout"> & { readonly isQuiet?: boolean } = {},
+  }: Pick<RequestsOptions, "refusedRounds" | "usesFullTimeout" | "host"> & Partial<Pick<Output, "note">> = {},
 ): HttpClient {
   try {
     // Validate the files up front. If a missing file were detected later, it would look like an unreachable
@@ -40,17 +40,10 @@ export function connect(
   } catch (error) {
     throw usageError(errorMessageOf(error));
   }
-  const {
-    endpoint: endpoints = defaultEndpoints,
-    timeout: timeoutMs,
-    hasExplicitTimeout = false,
-    output = "text",
-  } = options;
+  const { endpoint: endpoints = defaultEndpoints, timeout: timeoutMs, hasExplicitTimeout = false } = options;
   const text = `no response yet; retrying for up to ${age(timeoutMs)} (--timeout)`;
-  const slow = (): void => createOutput(output).note("waiting", text);
-  return createHttpClient(
-    { endpoints, timeoutMs, usesFullTimeout: hasExplicitTimeout, ...more },
-    isQuiet ? undefined : slow,
+  return createHttpClient({ endpoints, timeoutMs, usesFullTimeout: hasExplicitTimeout, ...more }, () =>
+    note("waiting", text),
   );
 }
 
@@ -72,7 +65,9 @@ export async function callApi<View extends object>(
  */
 export function createHttpClient(options: RequestsOptions, slow: () => void = () => undefined) {
   const requests = createRequests(options);
+  const { host = machineHost } = options;
   return {
+    host,
     /**
      * The underlying request functions, which reject with the library's own errors. For use by library code.
      */
@@ -85,13 +80,13 @@ export function createHttpClient(options: RequestsOptions, slow: () => void = ()
     },
     learnMembers: (): Promise<void> => requests.learnMembers(),
     request: async (request: ApiRequest): Promise<ApiResponse> => {
-      const timer = setTimeout(slow, slowNoticeMs + (request.pollMs ?? 0));
+      const cancelTimer = host.after(slowNoticeMs + (request.pollMs ?? 0), slow);
       try {
         return await requests.request(request);
       } catch (error) {
         throw withOutageAdvice(error);
       } finally {
-        clearTimeout(timer);
+        cancelTimer();
       }
     },
   };

@@ -29,7 +29,7 @@ function escaped(json: string): string {
   );
 }
 
-export function createOutput(format: OutputFormat) {
+export function createOutput(format: OutputFormat, stderr: NodeJS.WriteStream = process.stderr) {
   const isText = format === "text";
   return {
     format,
@@ -48,9 +48,9 @@ export function createOutput(format: OutputFormat) {
       write(process.stdout, values.map((value) => (isText ? textOf(value) : jsonOf(value))).join("\n")),
     /** Prints a message to stderr. `event` and `fields` appear only in JSON output. */
     note: (event: string, text: string, fields: Fields = {}): void =>
-      write(process.stderr, isText ? text : jsonOf({ event, ...fields, text })),
+      write(stderr, isText ? text : jsonOf({ event, ...fields, text })),
     failure: (failure: CliFailure): void =>
-      write(process.stderr, withPriority("error", isText ? formatFailure(failure) : failureJson(failure))),
+      write(stderr, withPriority("error", isText ? formatFailure(failure, stderr) : failureJson(failure))),
   };
 }
 
@@ -58,9 +58,9 @@ function write(stream: NodeJS.WriteStream, text: string): void {
   if (text !== "") stream.write(text.endsWith("\n") ? text : `${text}\n`);
 }
 
-function formatFailure({ detail, code }: CliFailure): string {
+function formatFailure({ detail, code }: CliFailure, stderr: NodeJS.WriteStream): string {
   if (code === "configuration") return detail;
-  return `${paint("red", "holdfast:", process.stderr)} ${detail}`;
+  return `${paint("red", "holdfast:", stderr)} ${detail}`;
 }
 
 function failureJson({ body, code, detail, exitCode, fields }: CliFailure): string {

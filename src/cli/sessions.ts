@@ -8,7 +8,7 @@ import {
   ClientSession,
   type LeaseOver,
 } from "../clients/typescript/session/index.ts";
-import { createElapsedClock, type ElapsedClock, machineHost } from "../clients/typescript/transport/index.ts";
+import { createElapsedClock, type ElapsedClock } from "../clients/typescript/transport/index.ts";
 import { parseProblem, RefusedError } from "../clients/typescript/values/index.ts";
 import { rejectionFailure } from "./api-failure.ts";
 import { CliError, exitCodes } from "./exit-codes.ts";
@@ -64,13 +64,13 @@ export function borrowSession(client: HttpClient, id: string, signal: AbortSigna
   return withCliErrors(ClientSession.borrow(sessionContext(client, signal), id));
 }
 
-function sessionContext({ plain, timeoutMs }: HttpClient, signal: AbortSignal): BaseSessionOptions {
+function sessionContext({ plain, host, timeoutMs }: HttpClient, signal: AbortSignal): BaseSessionOptions {
   return {
     requests: plain,
     // The signal does not abort these requests, because an interrupted command must still release its claims.
     // They are bounded only by their timeout.
-    claims: createClaims({ requests: plain, host: machineHost, timeoutMs }),
-    clock: createElapsedClock(),
+    claims: createClaims({ requests: plain, host, timeoutMs }),
+    clock: createElapsedClock(host),
     timeoutMs,
     maxStallMs: 0,
     signal,

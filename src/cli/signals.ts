@@ -5,6 +5,7 @@
 import { fstatSync } from "node:fs";
 import { constants } from "node:os";
 import { InvalidArgumentError } from "commander";
+import type { ClientHost } from "../clients/typescript/transport/index.ts";
 
 /** Signals that terminate a process. */
 export const endSignals = ["TERM", "HUP", "INT", "QUIT", "USR1", "USR2", "ABRT", "KILL"] as const;
@@ -35,9 +36,13 @@ export interface StopReason {
   readonly exitCode: number;
 }
 
-function stop(controller: AbortController, signal: NodeJS.Signals): void {
+function stop(
+  controller: AbortController,
+  signal: NodeJS.Signals,
+  target: SignalHost["process"] = process,
+): void {
   const exitCode = signalExitCode(signal);
-  if (controller.signal.aborted) process.exit(exitCode);
+  if (controller.signal.aborted) target.exit(exitCode);
   controller.abort({ signal, exitCode } satisfies StopReason);
 }
 
@@ -82,6 +87,10 @@ export interface SignalReceiver {
   continued(): void;
 }
 
+export interface SignalHost extends Pick<ClientHost, "readClocks"> {
+  readonly process: Pick<NodeJS.Process, "pid" | "on" | "kill" | "exit">;
+}
+
 export type RunSignals = ReturnType<typeof watchRunSignals>;
 
 /**
@@ -91,7 +100,8 @@ export type RunSignals = ReturnType<typeof watchRunSignals>;
  * `ignored` never have any effect. Node.js does not expose whether a signal was ignored at startup, so
  * `nohup` has no effect here. If `isService` is set, HUP means reload, so it does not end a standby.
  */
-export function watchRunSignals(ignored: readonly ForwardedName[] = [], isService = false) {
+export function watchRunSignals(host: SignalHost, ignored: readonly ForwardedName[] = [], isService = false) {
+  const { process } = host;
   let controller = new AbortController();
   let receiver: SignalReceiver | undefined;
   let stopSignal: ForwardedSignal | undefined;
@@ -101,10 +111,10 @@ export function watchRunSignals(ignored: readonly ForwardedName[] = [], isServic
     process.on(`SIG${name}`, () => {
       const isStop = name !== "USR1" && name !== "USR2" && !(name === "HUP" && isService && !receiver);
       if (ignored.includes(name)) return;
-      if (isStop && name === "HUP") hangUpAtMs = performance.now();
+      if (isStop && name === "HUP") hangUpAtMs = host.readClocks().monotonicMs;
       else if (isStop) stopSignal = `SIG${name}`;
       if (receiver !== undefined) receiver.forward(`SIG${name}`);
-      else if (isStop) stop(controller, `SIG${name}`);
+      else if (isStop) stop(controller, `SIG${name}`, process);
     });
   }
   // Install this handler up front. Otherwise, while the command is starting, the default action could suspend
@@ -120,7 +130,8 @@ export function watchRunSignals(ignored: readonly ForwardedName[] = [], isServic
       stopSignal ?? (hangUpAtMs === undefined ? undefined : "SIGHUP"),
     /** Call this while the command runs. A HUP that it has survived for `ms` was a reload, not a request to stop. */
     forgetHangUpAfter: (ms: number): void => {
-      if (hangUpAtMs !== undefined && performance.now() - hangUpAtMs >= ms) hangUpAtMs = undefined;
+      if (hangUpAtMs !== undefined && host.readClocks().monotonicMs - hangUpAtMs >= ms)
+        hangUpAtMs = undefined;
     },
     /**
      * Returns a new AbortSignal. The next termination signal aborts it with a StopReason, and a second

@@ -1,94 +1,192 @@
-/** Tests the timing of a run's last steps, with fake timers, processes and sessions. */
-import { afterEach, beforeEach, expect, it, vi } from "vitest";
-import { CliError } from "../../src/cli/exit-codes.ts";
-import { finish } from "../../src/cli/run/finish.ts";
-import { Monitoring } from "../../src/cli/run/monitoring.ts";
-import { type Supervised, supervise } from "../../src/cli/run/supervise.ts";
-import { holdPolicyOf } from "../../src/clients/typescript/acquire/hold-policy.ts";
+/** Tests in virtual time how `holdfast run` records, reports and releases after its command has exited. */
+import { beforeEach, describe, expect, it } from "vitest";
+import { runToEnd, startRun, VirtualRun } from "../support/virtual/run.ts";
+import { createWorld, failing, type World } from "../support/virtual/world.ts";
 
-beforeEach(() => void vi.useFakeTimers());
-afterEach(() => void vi.useRealTimers());
+let world: World;
 
-const nothing = (): undefined => undefined;
-const report = { info: nothing, warn: nothing };
-const { signal } = new AbortController();
-const hold = { name: "job", claimId: "claim", names: ["job"], signal };
-const signals = {
-  forwardTo: nothing,
-  forgetHangUpAfter: nothing,
-  lastStopSignal: nothing,
-  untilStopped: () => signal,
-};
-const now = (): number => performance.now();
-const session = {
-  clock: { now, host: { readClocks: () => ({ monotonicMs: now() }) } },
-  statusOf: () => ({ kind: "held", untilMs: Infinity }),
-  revokeOf: nothing,
-  remove: nothing,
-  leftMs: () => 60_000,
-};
-const child = { code: 0, signal: null };
-
-it("notices that killed leftovers have exited before --max-hold ends the hold", async () => {
-  let isKilled = false;
-  const group = {
-    ended: Promise.resolve(child),
-    watchdog: { end: nothing },
-    signal: (name: string) => {
-      isKilled ||= name === "SIGKILL";
-    },
-    isGone: () => isKilled,
-    members: () => [],
-    refresh: nothing,
-  };
-  const plan = { leftovers: "terminate", onLost: "TERM", graceMs: 5_000, maxHoldMs: 3_000 };
-  const parts = { group, session, hold, plan, signals, report, maxHoldUntilMs: now() + plan.maxHoldMs };
-  const ended = vi.fn();
-
-  void supervise(parts as unknown as Supervised).then(ended);
-  await vi.advanceTimersByTimeAsync(plan.maxHoldMs - 1);
-
-  expect(ended.mock.calls).toMatchObject([[{ child, cause: undefined }]]);
+beforeEach(async () => {
+  world = await createWorld();
 });
 
-function finishStep(parts: object, stepSession: object) {
-  const policy = holdPolicyOf({ ...hold, session: "named", scope: "named-holder", isReused: false });
-  const held = { hold: { ...hold, policy } };
-  const monitoring = new Monitoring(parts as never, stepSession as never, held.hold as never);
-  return finish(
-    { ...parts, monitoring } as never,
-    held as never,
-    { child, session: stepSession } as never,
-    undefined,
-  );
-}
+const unavailable = { status: 503, body: { code: "unavailable" } };
 
-it("retries the report of a named holder's monitored step until its lease expires", async () => {
-  const client = { request: vi.fn(async () => ({ status: 200, body: {} })) };
-  const parts = { client, plan: { name: "job", overdueAfterMs: 1_000 }, options: {}, signals, report };
+describe("leftover processes", () => {
+  it("keep the lock, and are eventually named", async () => {
+    const run = new VirtualRun(world, "run a", { workMs: 100, exitCode: 3, leftoverMs: 12_000 });
 
-  await finishStep(parts, { ...session, lease: () => ({ ttlUntilMs: now() + 42_000 }) });
+    expect(await world.until(run.ended)).toBe(3);
+    expect(run.sent("DELETE claims")[0]?.atMs).toBeGreaterThanOrEqual(run.command.span.endMs);
+    expect(run.stderr).toMatchInlineSnapshot(`
+      "holdfast: the command exited 10s ago, but a is still held because it left processes running in the background: process 1073741824 (unknown). To release it, run: kill 1073741824
+      "
+    `);
+  });
 
-  expect(client.request.mock.calls).toMatchObject([[{ method: "POST", timeoutMs: 42_000 }]]);
+  it("are killed and noticed before --max-hold ends the hold", async () => {
+    const run = await runToEnd(world, "run a --leftovers terminate --max-hold 3s", { leftoverMs: Infinity });
+
+    expect([run.exitCode, run.eventNames.slice(-2)]).toEqual([0, ["killed", "released"]]);
+  });
+
+  it("are killed after a loss, even with --leftovers ignore", async () => {
+    const run = await startRun(world, "run a --leftovers ignore", { leftoverMs: Infinity });
+
+    await world.revoke("a");
+
+    expect([await world.until(run.ended), run.command.isGone()]).toEqual([90, true]);
+  });
 });
 
-it.each([
-  ["note", { once: { note: "monday" } }],
-  ["report", { overdueAfterMs: 1_000 }],
-])("retries a finished job's %s for many TTLs while the hold is valid", async (verb, job) => {
-  const acceptedFromMs = now() + 60_000;
-  const accepted: string[] = [];
-  const request = async ({ path }: { readonly path: string }) => {
-    if (now() < acceptedFromMs)
-      throw new CliError({ exitCode: 69, code: "unavailable", detail: "overloaded" });
-    accepted.push(path);
-    return { status: 200, body: {} };
-  };
-  const parts = { client: { request }, plan: { name: "job", ...job }, options: {}, signals, report };
-  const renewed = { ...session, lease: () => ({ ttlUntilMs: now() + 6_000 }) };
+describe("a job's record", () => {
+  it.each([
+    ["note", "--once monday"],
+    ["report", "--overdue-after 1h"],
+  ])("is retried as a %s for many TTLs while the hold is valid", async (kind, flags) => {
+    const run = await startRun(world, `run a --as ci --ttl 6s ${flags}`, {
+      workMs: 100,
+      faults: failing(kind, unavailable),
+    });
+    await world.advance(30_000);
+    const { length } = run.sent(kind);
 
-  const ended = finishStep(parts, renewed);
-  await vi.advanceTimersByTimeAsync(61_000);
+    run.faults = undefined;
 
-  expect([(await ended).exitCode, accepted[0]]).toEqual([0, `/v1/claims/claim:${verb}`]);
+    expect([await world.until(run.ended), run.sent(kind).length]).toEqual([0, length + 1]);
+  });
+
+  it("counts as its attempt's success, even if the run dies before the release", async () => {
+    const run = await startRun(world, "run a --schedule @daily --time-zone UTC --ttl 6s", {
+      workMs: 100,
+      faults: failing("DELETE claims", "undelivered"),
+    });
+    await world.advance(1_000);
+
+    run.signal("SIGKILL");
+    await world.advance(12_000);
+
+    expect(await world.job("a")).toMatchObject({ lastOutcome: "succeeded" });
+    expect(run.sent("note")[0]?.body).toHaveProperty(
+      "attemptId",
+      run.sent("start-attempt")[0]?.body["attemptId"],
+    );
+  });
+
+  it("is written after an outage that outlasts the lease", async () => {
+    const run = await startRun(world, "run a --once monday --timeout 30s", { workMs: 1_000 });
+
+    world.restart(25_000);
+
+    expect(await world.until(run.ended)).toBe(0);
+    expect((await runToEnd(world, "run a --once monday -n")).eventNames).toContain("skipped");
+  });
+
+  it("fails without a report of lost work if no node responds until the lease expires", async () => {
+    const run = await startRun(world, "run a --once monday --timeout 3s", { workMs: 1_000 });
+
+    run.machine.isPartitioned = true;
+
+    expect(await world.until(run.ended)).toBe(69);
+    expect(run.eventNames.filter((name) => name !== "releasing")).toEqual([
+      "acquired",
+      "started",
+      "exited",
+      "unnoted",
+      "unreleased",
+    ]);
+  });
+
+  it("is not retried if it exceeds the cluster's size limit", async () => {
+    const body = { code: "invalid", detail: "/note must be at most 5 bytes" };
+
+    const run = await runToEnd(world, "run a --once monday", {
+      faults: failing("note", { status: 422, body }),
+    });
+
+    expect([run.exitCode, run.sent("note").length]).toEqual([69, 1]);
+    expect(run.event("unnoted")?.["text"]).toContain(body.detail);
+  });
+
+  it("is not written for a command that fails, or exits with 0 after a stop signal", async () => {
+    const failed = await runToEnd(world, "run a --once monday", { exitCode: 3 });
+    const stopped = await startRun(world, "run a --once monday", { stopMs: 100 });
+
+    stopped.signal("SIGTERM");
+
+    expect([failed.exitCode, await world.until(stopped.ended)]).toEqual([3, 143]);
+    expect((await runToEnd(world, "run a --once monday")).commands).toHaveLength(1);
+  });
+});
+
+describe("a release", () => {
+  it.each([
+    [503, "unavailable"],
+    [500, "internal"],
+    [401, "unauthenticated"],
+    [403, "forbidden"],
+  ])("is retried after %d %s", async (status, code) => {
+    const run = await runToEnd(world, "run a", {
+      exitCode: 3,
+      faults: failing("DELETE claims", { status, body: { code } }, 2),
+    });
+
+    expect([run.exitCode, run.sent("DELETE claims").length, run.eventNames.at(-1)]).toEqual([
+      3,
+      3,
+      "released",
+    ]);
+  });
+
+  it("continues briefly after a signal, so that the lock avoids lock-delay", async () => {
+    const run = await startRun(world, "run a", {
+      workMs: 100,
+      exitCode: 3,
+      faults: failing("DELETE claims", { requestDelayMs: 500 }),
+    });
+    await world.waitFor(() => run.sent("DELETE claims").length);
+
+    run.signal("SIGTERM");
+
+    expect([await world.until(run.ended), run.eventNames.at(-1)]).toEqual([3, "released"]);
+  });
+
+  it("is given up a second after a signal", async () => {
+    const run = await startRun(world, "run a", {
+      workMs: 100,
+      faults: failing("DELETE claims", "undelivered"),
+    });
+    await world.advance(500);
+
+    run.signal("SIGTERM");
+    await world.advance(1_100);
+
+    expect([run.exitCode, run.eventNames.at(-1)]).toEqual([0, "unreleased"]);
+  });
+
+  it("leaves the session open if it may have a nested run's claim", async () => {
+    const run = await runToEnd(world, "run a", { faults: failing("GET sessions", unavailable) });
+
+    expect([run.exitCode, run.sent("DELETE sessions")]).toEqual([0, []]);
+  });
+});
+
+it.each(["", "--once monday", "--as ci"])(
+  "a run with %j exits with 90 if its hold turns out to have ended",
+  async (flags) => {
+    const run = await startRun(world, `run a ${flags}`);
+    await world.revoke("a");
+
+    run.command.exit();
+
+    expect(await world.until(run.ended)).toBe(90);
+    expect(run.events.at(-1)).toMatchObject({ event: "failed", code: "claim-lost" });
+  },
+);
+
+it("a run reports the cause of a loss that only its release reveals", async () => {
+  const body = { code: "claim-lost", detail: "It was revoked." };
+
+  const run = await runToEnd(world, "run a", { faults: failing("DELETE claims", { status: 409, body }) });
+
+  expect(run.event("failed")?.["detail"]).toContain(body.detail);
 });

@@ -2,13 +2,14 @@ import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { formatWaiting } from "../../src/cli/messages.ts";
 import { processTable } from "../../src/cli/run/process/processes.ts";
 import { agedBy, remind } from "../../src/cli/run/report.ts";
+import { fakeTimeHost } from "../clients/typescript/fake-time-host.ts";
 
 beforeEach(() => void vi.useFakeTimers());
 afterEach(() => void vi.useRealTimers());
 
 test("a stalled run prints a reminder after 10 seconds, then every 4 minutes until cancelled", () => {
   const reminders: number[] = [];
-  const cancel = remind((passedMs) => reminders.push(Math.round(passedMs / 1000)));
+  const cancel = remind(fakeTimeHost, (passedMs) => reminders.push(Math.round(passedMs / 1000)));
 
   vi.advanceTimersByTime(9_000);
   expect(reminders).toEqual([]);

@@ -1,5 +1,6 @@
 /** Tests the default time zone of `holdfast run --schedule`. */
 import { afterEach, expect, test, vi } from "vitest";
+import { processHost } from "../../src/cli/run/host.ts";
 import type { RunOptions } from "../../src/cli/run/plan.ts";
 import { scheduledRunOf } from "../../src/cli/run/schedule.ts";
 
@@ -7,7 +8,8 @@ afterEach(() => void vi.unstubAllEnvs());
 
 async function zoneWith(variable: string, options: Partial<RunOptions> = {}): Promise<string | undefined> {
   vi.stubEnv("TZ", variable);
-  return (await scheduledRunOf({ schedule: "0 3 * * *", ...options } as RunOptions))?.schedule.timeZone;
+  return (await scheduledRunOf({ schedule: "0 3 * * *", ...options } as RunOptions, processHost))?.schedule
+    .timeZone;
 }
 
 test.each(["CET-1CEST", "CET-1CEST,M3.5.0,M10.5.0/3", "<+03>-3"])(

@@ -2,16 +2,8 @@
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
 import { start } from "../cli/process.ts";
 import type { Cluster } from "../support/cluster.ts";
-import { pause, until } from "../support/wait.ts";
-import {
-  createTools,
-  eventNames,
-  isRunning,
-  pidsAfter,
-  shortTtl,
-  signal,
-  startShortCluster,
-} from "./run-harness.ts";
+import { until } from "../support/wait.ts";
+import { createTools, eventNames, isRunning, pidsAfter, signal, startShortCluster } from "./run-harness.ts";
 
 let cluster: Cluster;
 const tools = createTools(() => cluster);
@@ -61,41 +53,6 @@ describe("`holdfast elect`", () => {
 
     expect([result.code, result.stdout]).toEqual([90, "ran\n"]);
   });
-
-  test("keeps candidates waiting through an outage longer than their leases", async () => {
-    const lockName = name();
-    const { release } = await tools.hold(lockName);
-    const campaign = (...more: readonly string[]) =>
-      start(["elect", lockName, ...more, "--ttl", shortTtl, "--timeout", "1s", "--", "echo", "leads"], {
-        environment: { HOLDFAST_ENDPOINTS: cluster.urls.join() },
-      });
-    const [waiting, plain] = [campaign("--json"), campaign()];
-    await waiting.waitForOutput("stderr", /"event":"waiting"/);
-    await until(async () => (await lock(lockName))["queueLength"] === 2);
-    const [node] = cluster.nodes;
-    await node?.stop();
-    await waiting.waitForOutput("stderr", /"event":"again"/);
-    // The message is printed even without -v.
-    await plain.waitForOutput("stderr", /campaigning again: ./);
-    node?.start();
-    await cluster.leader();
-    await release();
-
-    for (const { code, stdout } of await Promise.all([waiting.ended, plain.ended]))
-      expect([code, stdout]).toEqual([0, "leads\n"]);
-  });
-});
-
-test("`run` and `elect` wait for a named cluster that is down when they start", async () => {
-  await cluster.node("n1").stop();
-  const environment = { HOLDFAST_ENDPOINTS: cluster.urls.join() };
-  const started = ["run", "elect"].map((verb) => start([verb, name(), "--", "echo", "ran"], { environment }));
-  // Longer than a client tries the default endpoints.
-  await pause(6_000);
-  cluster.node("n1").start();
-  await cluster.leader();
-
-  for (const { ended } of started) expect(await ended).toMatchObject({ code: 0, stdout: "ran\n" });
 });
 
 describe("--at-least", () => {

@@ -26,7 +26,7 @@ export async function note({ operands, options, output }: Online<NoteOptions>): 
   const { claimFile } = options;
   const record = claimFile === undefined ? undefined : readClaimFile(claimFile);
   const named = record?.claimId ?? options.claim;
-  const { claimId: enclosingClaim, lock: enclosingLock } = readEnclosing();
+  const { claimId: enclosingClaim, lock: enclosingLock } = readEnclosing(process.env);
   const claimId = named ?? enclosingClaim;
   if (claimId === undefined)
     throw usageError("no claim given: run this inside `holdfast run`, or pass --claim or --claim-file");
@@ -58,5 +58,6 @@ export async function note({ operands, options, output }: Online<NoteOptions>): 
 /** Returns the ID of the claim that holds this lock for an enclosing run, at any nesting depth. */
 async function holdOf(client: HttpClient, lock: string): Promise<string | undefined> {
   const name = trimName(lockNameOf(lock));
-  return (await enclosingHolds(client)).find((hold) => lockNamesOf(hold).includes(name))?.claimId;
+  const holds = await enclosingHolds({ client, enclosing: readEnclosing(process.env) });
+  return holds.find((hold) => lockNamesOf(hold).includes(name))?.claimId;
 }

@@ -8,29 +8,32 @@ import { sleep } from "../../clients/typescript/transport/index.ts";
 import type { Invocation } from "../declare.ts";
 import { CliError, exitCodes } from "../exit-codes.ts";
 import { connect } from "../http-client.ts";
+import { createOutput } from "../output.ts";
 import type { RunParts } from "../run/acquisition.ts";
 import { Cleanup } from "../run/cleanup.ts";
+import { readEnclosing } from "../run/enclosing.ts";
+import { processHost, type RunHost } from "../run/host.ts";
 import { exitCodeBeforeStart, planRun, type RunOptions, type RunPlan } from "../run/plan.ts";
-import { isOnTerminal } from "../run/process/child.ts";
 import { createRunReport } from "../run/report.ts";
 import { Run } from "../run/run.ts";
 import { scheduledRunOf } from "../run/schedule.ts";
 import { signalExitCode, watchRunSignals } from "../signals.ts";
 
-export async function run(invocation: Invocation<RunOptions>): Promise<number> {
-  return runUnder(invocation, async (parts, retryUntilMs) => {
+export async function run(invocation: Invocation<RunOptions>, host = processHost): Promise<number> {
+  return runUnder(host, invocation, async (parts, retryUntilMs) => {
     const { plan, report, signals } = parts;
     for (let { waitMs } = plan; ; ) {
       const attempt = new Run({ ...parts, plan: { ...plan, waitMs } });
       try {
         return await attempt.execute();
       } catch (error) {
-        if (attempt.isStarted || !isOutage(error) || Date.now() + retryDelayMs >= retryUntilMs) throw error;
+        const leftMs = retryUntilMs - host.readClocks().wallMs;
+        if (attempt.isStarted || !isOutage(error) || leftMs <= retryDelayMs) throw error;
         // Other hosts may have skipped because of this hold, so this host must not skip because of it too.
-        if (attempt.wasGranted && waitMs !== undefined) waitMs = Math.max(waitMs, retryUntilMs - Date.now());
+        if (attempt.wasGranted && waitMs !== undefined) waitMs = Math.max(waitMs, leftMs);
         report.hint("again", `${plan.name}: trying again: ${error.failure.detail}`);
       }
-      await sleep(retryDelayMs, signals.untilStopped()).catch(() => undefined);
+      await sleep(retryDelayMs, signals.untilStopped(), host).catch(() => undefined);
       const stopSignal = signals.lastStopSignal();
       if (stopSignal !== undefined) return signalExitCode(stopSignal);
     }
@@ -58,60 +61,71 @@ function isOutage(error: unknown): error is CliError {
  * Campaigns for leadership and runs the command while elected. Campaigns again whenever leadership is lost.
  * Ends when the command exits on its own or this process is signaled to stop.
  */
-export async function elect(invocation: Invocation<RunOptions>): Promise<number> {
-  return runUnder({ ...invocation, options: { ...invocation.options, isElection: true } }, async (parts) => {
-    const { plan, report, signals } = parts;
-    let isOutageReported = false;
-    for (let isKnown = false; ; ) {
-      const attempt = new Run(parts);
-      try {
-        const exitCode = await attempt.execute();
-        if (!attempt.isLost) return exitCode;
-        report.warn("again", `${plan.name}: lost leadership; campaigning again`);
-        isOutageReported = false;
-      } catch (error) {
-        isKnown ||= attempt.hasSession;
-        const isTransient = error instanceof CliError && transientCodes.has(error.failure.exitCode);
-        // If the cluster has never responded, the cause is probably a wrong address rather than an outage.
-        if (!isKnown || !isTransient) throw error;
-        const text = `${plan.name}: campaigning again: ${error.failure.detail}`;
-        if (isOutageReported) report.info("again", text);
-        else report.warn("again", text);
-        isOutageReported = true;
-        await sleep(retryDelayMs, signals.untilStopped()).catch(() => undefined);
+export async function elect(invocation: Invocation<RunOptions>, host = processHost): Promise<number> {
+  return runUnder(
+    host,
+    { ...invocation, options: { ...invocation.options, isElection: true } },
+    async (parts) => {
+      const { plan, report, signals } = parts;
+      let isOutageReported = false;
+      for (let isKnown = false; ; ) {
+        const attempt = new Run(parts);
+        try {
+          const exitCode = await attempt.execute();
+          if (!attempt.isLost) return exitCode;
+          report.warn("again", `${plan.name}: lost leadership; campaigning again`);
+          isOutageReported = false;
+        } catch (error) {
+          isKnown ||= attempt.hasSession;
+          const isTransient = error instanceof CliError && transientCodes.has(error.failure.exitCode);
+          // If the cluster has never responded, the cause is probably a wrong address rather than an outage.
+          if (!isKnown || !isTransient) throw error;
+          const text = `${plan.name}: campaigning again: ${error.failure.detail}`;
+          if (isOutageReported) report.info("again", text);
+          else report.warn("again", text);
+          isOutageReported = true;
+          await sleep(retryDelayMs, signals.untilStopped(), host).catch(() => undefined);
+        }
+        isKnown = true;
+        const stopSignal = signals.lastStopSignal();
+        if (stopSignal !== undefined) return signalExitCode(stopSignal);
       }
-      isKnown = true;
-      const stopSignal = signals.lastStopSignal();
-      if (stopSignal !== undefined) return signalExitCode(stopSignal);
-    }
-  });
+    },
+  );
 }
 
 const retryDelayMs = 1_000;
 const transientCodes: ReadonlySet<number> = new Set([exitCodes.unavailable, exitCodes.notAcquired]);
 
 async function runUnder(
+  host: RunHost,
   { operands, options, output, argv }: Invocation<RunOptions>,
   start: (parts: RunParts, retryUntilMs: number) => Promise<number>,
 ): Promise<number> {
   const words = operands.filter((word) => word !== undefined);
-  const report = createRunReport(output, options);
+  const { env, stderr } = host.process;
+  const report = createRunReport(stderr, output, options);
   // From this point until the claim is released, signals do not terminate this process.
-  const signals = watchRunSignals(options.ignore, options.isElection === true && !isOnTerminal());
+  const signals = watchRunSignals(host, options.ignore, options.isElection === true && !host.isOnTerminal());
   let plan: RunPlan | undefined;
   try {
-    const scheduled = await scheduledRunOf(options);
+    const scheduled = await scheduledRunOf(options, host);
     plan = { ...planRun(options, words, argv), schedule: scheduled?.schedule };
     const retryUntilMs = options.hasExplicitTimeout === true ? undefined : scheduled?.retryUntilMs;
-    const timeout = Math.min(options.timeout, Math.max((retryUntilMs ?? Infinity) - Date.now(), 5_000));
+    const timeout = Math.min(
+      options.timeout,
+      Math.max((retryUntilMs ?? Infinity) - host.readClocks().wallMs, 5_000),
+    );
+    // Cron would mail the notice from every host.
+    const isQuiet = (plan.once ?? scheduled) !== undefined && !stderr.isTTY && !report.isVerbose;
     const client = connect({ ...options, timeout }, undefined, {
       // A cluster that the user has named may be restarting. At the default endpoints, there probably is none.
       ...((options.endpoint ?? scheduled) && { usesFullTimeout: true }),
-      // Cron would mail the notice from every host.
-      isQuiet: (plan.once ?? scheduled) !== undefined && !process.stderr.isTTY && !report.isVerbose,
+      host,
+      note: isQuiet ? () => undefined : createOutput(options.output ?? "text", stderr).note,
     });
     const cleanup = new Cleanup({ name: plan.name, client, signals, report });
-    const parts = { plan, options, client, signals, report, cleanup };
+    const parts = { host, enclosing: readEnclosing(env), plan, options, client, signals, report, cleanup };
     const stopSignal = signals.lastStopSignal();
     if (stopSignal !== undefined) return signalExitCode(stopSignal);
     return await start(parts, retryUntilMs ?? 0).finally(() => cleanup.finish());

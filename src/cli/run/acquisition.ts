@@ -24,7 +24,8 @@ import { openSession } from "../sessions.ts";
 import type { RunSignals } from "../signals.ts";
 import { isOrphanedIn } from "./borrowers.ts";
 import type { Cleanup } from "./cleanup.ts";
-import { readEnclosing } from "./enclosing.ts";
+import type { Enclosing } from "./enclosing.ts";
+import type { RunHost } from "./host.ts";
 import { Monitoring } from "./monitoring.ts";
 import { claimNested, enclosingHolds } from "./nesting.ts";
 import { freeGuardOf } from "./once.ts";
@@ -33,6 +34,8 @@ import { agedBy, type RunReport, remind } from "./report.ts";
 import { type Acquired, lockDelayOf, openRunSession, type RunSession } from "./session.ts";
 
 export interface RunParts {
+  readonly host: RunHost;
+  readonly enclosing: Enclosing;
   readonly plan: RunPlan;
   readonly options: RunOptions;
   readonly client: HttpClient;
@@ -60,7 +63,7 @@ type Waiting = Pick<ClaimRequest, "client" | "deadline" | "waiting" | "metadata"
 
 export class Acquisition {
   readonly #parts: RunParts;
-  readonly #startedMs = performance.now();
+  readonly #startedMs: number;
   readonly #deadline: WaitDeadline;
   #session: ClientSession | undefined;
   /** When the lease of the most recently reopened session started, on that session's clock. */
@@ -72,6 +75,11 @@ export class Acquisition {
   constructor(parts: RunParts) {
     this.#parts = parts;
     this.#deadline = new WaitDeadline(parts.plan.waitMs);
+    this.#startedMs = this.#nowMs();
+  }
+
+  #nowMs(): number {
+    return this.#parts.host.readClocks().monotonicMs;
   }
 
   get wasGranted(): boolean {
@@ -142,8 +150,7 @@ export class Acquisition {
   }
 
   async #open(signal: AbortSignal): Promise<RunSession> {
-    const { plan, client, options, report } = this.#parts;
-    const opened = await openRunSession({ client, wanted: plan.wanted, options, report, signal });
+    const opened = await openRunSession({ ...this.#parts, wanted: this.#parts.plan.wanted, signal });
     this.#session = opened.session;
     this.#parts.cleanup.resetLimit();
     return opened;
@@ -166,9 +173,9 @@ export class Acquisition {
     this.#held = undefined;
     await this.releaseGuard();
     const { controller, release } = deriveController(signal);
-    const timer = setTimeout(() => controller.abort(error), Math.min(leftMs, 2 ** 31 - 1));
+    const cancelTimer = client.host.after(leftMs, () => controller.abort(error));
     const opened = await this.#open(controller.signal).finally(() => {
-      clearTimeout(timer);
+      cancelTimer();
       release();
     });
     this.#replacedAtMs = opened.session.lease().renewedAtMs;
@@ -177,7 +184,7 @@ export class Acquisition {
 
   async #isClosedByOuterRun(error: unknown, { id }: ClientSession, signal: AbortSignal): Promise<boolean> {
     const hasEnded = error instanceof CliError && error.failure.code === "session-expired";
-    return hasEnded && isOrphanedIn(this.#parts.client, id, signal);
+    return hasEnded && isOrphanedIn(this.#parts, id, signal);
   }
 
   /** Returns "orphaned" if the outer run may close the session without seeing the claim (`borrowers.ts`). */
@@ -189,7 +196,7 @@ export class Acquisition {
     // if this node is down.
     const [lockDelayMs, holds] = await Promise.all([
       options.lockDelay ?? lockDelayOf(client, session, signal),
-      session.kind === "own" ? [] : enclosingHolds(client, signal),
+      session.kind === "own" ? [] : enclosingHolds(this.#parts, signal),
       client.learnMembers(),
     ]);
     this.#warnOfGrace(lockDelayMs);
@@ -206,11 +213,11 @@ export class Acquisition {
       minHoldMs,
       ...rank,
       scope,
-      enclosing: readEnclosing(),
+      enclosing: this.#parts.enclosing,
       isStandby: isStandby(this.#parts),
       signal,
     };
-    const isOrphaned = (): Promise<boolean> => isOrphanedIn(client, session.id, signal);
+    const isOrphaned = (): Promise<boolean> => isOrphanedIn(this.#parts, session.id, signal);
     // Check as soon as a claim is queued, so that it keeps its position if the outer run ends meanwhile.
     const earlyChecks = new Map<string | undefined, Promise<boolean | undefined>>();
     const { owner, ...held } = await this.#wait(plan.name, (shared) => {
@@ -270,8 +277,8 @@ export class Acquisition {
     const { plan, client, options, report } = this.#parts;
     let lastReported = "";
     let last: { readonly claim: Partial<WaitingClaimView>; readonly atMs: number } = { claim: {}, atMs: 0 };
-    const stopReminders = remind((passedMs) => {
-      const aged = agedBy(last.claim, performance.now() - last.atMs);
+    const stopReminders = remind(client.host, (passedMs) => {
+      const aged = agedBy(last.claim, this.#nowMs() - last.atMs);
       const text = `${formatWaiting(name, aged)}; waited ${age(passedMs)} so far`;
       // With --once, all hosts but one normally wait. Do not warn in that case, because cron would email the
       // output from every host.
@@ -279,7 +286,7 @@ export class Acquisition {
       log("still-waiting", text, aged);
     });
     const waiting = (queued: Partial<WaitingClaimView>): void => {
-      last = { claim: queued, atMs: performance.now() };
+      last = { claim: queued, atMs: this.#nowMs() };
       const progress = JSON.stringify([queued.position, queued.blockedBy?.[0]?.claimId]);
       if (progress === lastReported) return;
       lastReported = progress;
@@ -289,7 +296,7 @@ export class Acquisition {
     const { metadata } = plan;
     // Omit the command's arguments, which may contain secrets: any client that can read the lock can read its
     // metadata.
-    const about = { command: basename(plan.file), pid: String(process.pid) };
+    const about = { command: basename(plan.file), pid: String(this.#parts.host.process.pid) };
     return send({ client, deadline, waiting, metadata: { ...about, ...metadata } })
       .catch((error: unknown) => {
         if (!isAboutMetadata(error)) throw error;
@@ -312,7 +319,7 @@ export class Acquisition {
 
   #reportAcquired({ hold }: HeldClaim): void {
     const { name, claimId, fence } = hold;
-    const waitedMs = performance.now() - this.#startedMs;
+    const waitedMs = this.#nowMs() - this.#startedMs;
     const fields = { lock: name, claimId, fence, waitedMs: Math.round(waitedMs) };
     const holder = enclosingHolder(this.#parts);
     const [event, text] =

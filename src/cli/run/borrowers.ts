@@ -13,8 +13,7 @@ import { viewOf } from "../../clients/typescript/values/index.ts";
 import { mustSucceed } from "../api-failure.ts";
 import { releaseMsMax } from "../claims.ts";
 import type { HttpClient } from "../http-client.ts";
-import { readEnclosing } from "./enclosing.ts";
-import { fetchEnclosingClaims } from "./enclosing-claims.ts";
+import { fetchEnclosingClaims, type NestingParts } from "./enclosing-claims.ts";
 
 /** Stops renewing in any case. A session that stays open for nested runs expires after the last one. */
 export async function closeUnlessBorrowed(
@@ -39,12 +38,12 @@ export async function closeIfEmpty(client: HttpClient, session: ClientSession): 
  * of the session. Does not renew the session. Rejects with CliError, or with the signal's reason.
  */
 export async function isOrphanedIn(
-  client: HttpClient,
+  parts: NestingParts,
   sessionId: string,
   signal: AbortSignal,
 ): Promise<boolean> {
-  if (readEnclosing().runSessionId !== sessionId) return false;
-  const responses = await fetchEnclosingClaims(client, signal);
+  if (parts.enclosing.runSessionId !== sessionId) return false;
+  const responses = await fetchEnclosingClaims(parts, signal);
   if (responses.length === 0 || responses.some(({ status }) => status === 403)) return false;
   return responses
     .filter(({ status }) => status !== 404)

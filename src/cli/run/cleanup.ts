@@ -37,7 +37,7 @@ export class Cleanup {
   /** Stops renewing the session, lets its pending releases finish, and closes it if no claim remains. */
   add(session: ClientSession): void {
     if (this.#pending.has(session)) return;
-    this.#startedMs ??= performance.now();
+    this.#startedMs ??= this.#parts.client.host.readClocks().monotonicMs;
     session.stop();
     const freed = session.releasesSettled().then(async () => {
       if (this.#pending.has(session)) await closeIfEmpty(this.#parts.client, session);
@@ -55,7 +55,7 @@ export class Cleanup {
   /** Returns how much longer the run may retry, and reports that once. `spentMs` have already been used. */
   extend(spentMs = 0): number {
     const { name, client, signals, report } = this.#parts;
-    const nowMs = performance.now();
+    const nowMs = client.host.readClocks().monotonicMs;
     this.#startedMs ??= nowMs - spentMs;
     const leftMs = Math.floor(this.#startedMs + Math.min(delayMsMax, client.timeoutMs) - nowMs);
     if (leftMs <= 0 || signals.lastStopSignal() !== undefined) return 0;
@@ -76,6 +76,7 @@ export class Cleanup {
   }
 
   async #wait(ms: number, stopped: AbortSignal): Promise<void> {
-    await Promise.race([Promise.all(this.#pending.values()), sleep(ms, stopped).catch(() => undefined)]);
+    const timeout = sleep(ms, stopped, this.#parts.client.host).catch(() => undefined);
+    await Promise.race([Promise.all(this.#pending.values()), timeout]);
   }
 }

@@ -2,14 +2,19 @@
 import { isClaimId } from "../../api/names.ts";
 import { getClaim } from "../../clients/typescript/acquire/index.ts";
 import type { ApiResponse, HttpClient } from "../http-client.ts";
-import { readEnclosing } from "./enclosing.ts";
+import type { Enclosing } from "./enclosing.ts";
+
+export interface NestingParts {
+  readonly client: HttpClient;
+  readonly enclosing: Enclosing;
+}
 
 /** Returns one response per claim, outermost first. Rejects with CliError, or with the signal's reason. */
 export function fetchEnclosingClaims(
-  client: HttpClient,
+  { client, enclosing }: NestingParts,
   signal?: AbortSignal,
 ): Promise<readonly ApiResponse[]> {
-  const { claimIds, claimId = "" } = readEnclosing();
+  const { claimIds, claimId = "" } = enclosing;
   const ids = new Set([...claimIds, claimId].filter(isClaimId));
   return Promise.all([...ids].map((id) => getClaim(client.request, id, { signal })));
 }

@@ -32,7 +32,7 @@ export interface CommandContext {
   readonly scheduledAt?: string | undefined;
 }
 
-export function readEnclosing(environment: NodeJS.ProcessEnv = process.env): Enclosing {
+export function readEnclosing(environment: NodeJS.ProcessEnv): Enclosing {
   return {
     sessionId: environment["HOLDFAST_SESSION"],
     runSessionId: environment["HOLDFAST_RUN_SESSION"],
@@ -51,7 +51,7 @@ export function readEnclosing(environment: NodeJS.ProcessEnv = process.env): Enc
  */
 export function commandEnvironment(
   { held: { hold, view }, sessionId, owner, claimIds, endpoints, isMonitored, scheduledAt }: CommandContext,
-  environment: NodeJS.ProcessEnv = process.env,
+  environment: NodeJS.ProcessEnv,
 ): NodeJS.ProcessEnv {
   const { names, sequencers } = hold;
   // A covering claim may include other resources, so find the requested one.

@@ -11,16 +11,15 @@ import { namesIn, parseProblem, resourcesIn } from "../../clients/typescript/val
 import { mustSucceed } from "../api-failure.ts";
 import { type ClaimRequest, claim, type HeldClaim } from "../claims.ts";
 import { CliError, exitCodes } from "../exit-codes.ts";
-import type { HttpClient } from "../http-client.ts";
-import { fetchEnclosingClaims } from "./enclosing-claims.ts";
+import { fetchEnclosingClaims, type NestingParts } from "./enclosing-claims.ts";
 import { newOwner } from "./session.ts";
 
 /** Returns the enclosing runs' claims that are still held, outermost first. Rejects with CliError. */
 export async function enclosingHolds(
-  client: HttpClient,
+  parts: NestingParts,
   signal?: AbortSignal,
 ): Promise<readonly HeldClaimView[]> {
-  const responses = await fetchEnclosingClaims(client, signal);
+  const responses = await fetchEnclosingClaims(parts, signal);
   // Skip claims that belong to another cluster or token.
   const found = responses.filter(({ status }) => status !== 404 && status !== 403);
   return found.map((response) => mustSucceed<ClaimView>(response).body).filter((one) => one.state === "held");
@@ -62,7 +61,7 @@ export async function claimNested(
     const isBehindSibling =
       upgraded === undefined && error instanceof CliError && error.failure.code === "already-waiting";
     if (!isBehindSibling && !isHeldBySibling(error, holds)) throw error;
-    const own = newOwner();
+    const own = newOwner(session);
     return { ...(await claim({ ...request, owner: own })), owner: own };
   }
 }

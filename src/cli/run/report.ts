@@ -5,6 +5,7 @@
  */
 
 import type { BlockerView, WaitsForView } from "../../api/types.ts";
+import type { ClientHost } from "../../clients/typescript/transport/index.ts";
 import { parseProblem } from "../../clients/typescript/values/index.ts";
 import type { CliFailure } from "../exit-codes.ts";
 import { createOutput, type Output } from "../output.ts";
@@ -14,12 +15,13 @@ type Log = Output["note"];
 export type RunReport = ReturnType<typeof createRunReport>;
 
 export function createRunReport(
+  stderr: NodeJS.WriteStream,
   output: Output,
   options: { readonly verbose?: boolean | undefined; readonly json?: boolean | undefined },
 ) {
   const isJson = options.json === true || output.format !== "text";
   const isVerbose = isJson || options.verbose === true;
-  const events = createOutput(isJson ? "ndjson" : "text");
+  const events = createOutput(isJson ? "ndjson" : "text", stderr);
   /** Always printed. */
   const warn: Log = (event, text, fields) => events.note(event, isJson ? text : `holdfast: ${text}`, fields);
   /** Printed only with -v or JSON output. */
@@ -30,7 +32,7 @@ export function createRunReport(
    * Like `info`, but also printed if stderr is a terminal. Not printed under cron, which would email the
    * output.
    */
-  const hint: Log = process.stderr.isTTY ? warn : info;
+  const hint: Log = stderr.isTTY ? warn : info;
   const failure = (failed: CliFailure): void => {
     if (!isJson) return events.failure(failed);
     const { code, exitCode, detail, fields } = failed;
@@ -49,14 +51,14 @@ const everyMs = 240_000;
  * Calls `log` with the elapsed time after `firstMs`, and then every few minutes. Used even without -v,
  * because many CI systems kill a silent job. Returns a function that stops the reminders.
  */
-export function remind(log: (passedMs: number) => void): () => void {
-  const startedMs = performance.now();
+export function remind(host: ClientHost, log: (passedMs: number) => void): () => void {
+  const startedMs = host.readClocks().monotonicMs;
   const tick = (): void => {
-    log(performance.now() - startedMs);
-    timer = setTimeout(tick, everyMs).unref();
+    log(host.readClocks().monotonicMs - startedMs);
+    cancelTimer = host.after(everyMs, tick, true);
   };
-  let timer = setTimeout(tick, firstMs).unref();
-  return () => clearTimeout(timer);
+  let cancelTimer = host.after(firstMs, tick, true);
+  return () => cancelTimer();
 }
 
 /**

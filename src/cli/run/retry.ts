@@ -4,7 +4,7 @@
  */
 
 import type { ClientSession } from "../../clients/typescript/session/index.ts";
-import { sleep } from "../../clients/typescript/transport/index.ts";
+import { type ClientHost, sleep } from "../../clients/typescript/transport/index.ts";
 import { problemOf } from "../../clients/typescript/values/index.ts";
 import { detailOf } from "../api-failure.ts";
 import { CliError } from "../exit-codes.ts";
@@ -47,9 +47,9 @@ const tryMsMin = 2000;
  */
 const lastTryMs = 1_000;
 
-function soonAfter(stopped: AbortSignal): AbortSignal {
+function soonAfter(stopped: AbortSignal, host: ClientHost): AbortSignal {
   const controller = new AbortController();
-  const begin = (): void => void setTimeout(() => controller.abort(stopped.reason), lastTryMs).unref();
+  const begin = (): void => void host.after(lastTryMs, () => controller.abort(stopped.reason), true);
   if (stopped.aborted) begin();
   else stopped.addEventListener("abort", begin, { once: true });
   return controller.signal;
@@ -64,7 +64,7 @@ export async function retryUntilDecided(
   { session, stopped, cleanup, isHeld }: Retrying,
   send: (limits: RetryLimits) => Promise<ApiResponse>,
 ): Promise<RetryOutcome> {
-  const signal = soonAfter(stopped);
+  const signal = soonAfter(stopped, session.clock.host);
   const { clock } = session;
   const startedMs = clock.now();
   let untilMs = Math.max(session.lease().ttlUntilMs, startedMs + tryMsMin);
@@ -97,7 +97,7 @@ export async function retryUntilDecided(
         untilMs = Math.max(untilMs, clock.now() + cleanup.extend(spentMs));
       }
     }
-    await sleep(retryEveryMs, signal).catch(() => {});
+    await sleep(retryEveryMs, signal, clock.host).catch(() => {});
   }
 }
 

@@ -11,7 +11,7 @@ import { commandEnvironment } from "./enclosing.ts";
 import { finish, reportKept } from "./finish.ts";
 import { Monitoring } from "./monitoring.ts";
 import { isDue, noteHoldOf } from "./once.ts";
-import { checkCommand, isOnTerminal, startChild } from "./process/child.ts";
+import { checkCommand } from "./process/child.ts";
 import { captureStderr, type StderrTail } from "./process/stderr-tail.ts";
 import { ReleaseWatch } from "./release-watch.ts";
 import { checkHost } from "./schedule.ts";
@@ -132,7 +132,7 @@ export class Run {
 
   async #runCommand(acquired: Acquired, monitoring: Monitoring, stopped: AbortSignal): Promise<number> {
     if (this.#commandError !== undefined) throw this.#commandError;
-    const { plan, client, signals, report } = this.#parts;
+    const { host, plan, client, signals, report } = this.#parts;
     const { held, session, isNested, lockDelayMs, guard } = acquired;
     const { hold } = held;
     const { releasedBy, watchesClaim, watchesSession } = hold.policy;
@@ -141,14 +141,15 @@ export class Run {
     // enforces only the enclosing run's limit.
     const clusterLimitMs = releasedBy === "earlier-holder" ? Infinity : hold.untilMs;
     const maxHoldUntilMs = Math.min(session.clock.now() + maxHoldMs, clusterLimitMs);
-    const isTerminal = isOnTerminal();
-    const environment = commandEnvironment({
+    const isTerminal = host.isOnTerminal();
+    const context = {
       ...acquired,
       sessionId: session.id,
       endpoints: client.endpoints,
       isMonitored: monitoring.isMonitored,
       scheduledAt: plan.schedule && monitoring.marker?.note,
-    });
+    };
+    const environment = commandEnvironment(context, host.process.env);
     if (plan.keepsStderr) await this.#captureStderr();
     // Yield to the event loop so that pending signals are handled before the final check.
     await new Promise((resolve) => setImmediate(resolve));
@@ -163,7 +164,7 @@ export class Run {
       graceMs: plan.graceMs,
       leftMs: session.leftMs(),
     } as const;
-    const group = await startChild({
+    const group = await host.startChild({
       file,
       args,
       ignored,
@@ -176,6 +177,7 @@ export class Run {
     this.isStarted = true;
     report.info("started", `started ${file} (pid ${group.pid})`, { pid: group.pid });
     const supervising = supervise({
+      host,
       group,
       session,
       hold,
@@ -188,14 +190,13 @@ export class Run {
       signals,
       report,
     });
+    const pollEveryMs = watchesSession ? verifyIntervalMs : coveredPollIntervalMs;
     const poll = (): void => {
       if (watchesSession) void session.verify(verifyIntervalMs);
       void watch?.poll(verifyIntervalMs);
+      cancelPoll = host.after(pollEveryMs, poll);
     };
-    const isPolling = watchesSession || watchesClaim;
-    const pollTimer = isPolling
-      ? setInterval(poll, watchesSession ? verifyIntervalMs : coveredPollIntervalMs)
-      : undefined;
+    let cancelPoll = watchesSession || watchesClaim ? host.after(pollEveryMs, poll) : undefined;
     const end = await supervising
       .catch((error: unknown) => {
         // An error here is a bug in `run`. Nothing supervises the command any longer, so it must not
@@ -203,7 +204,7 @@ export class Run {
         group.signal("SIGKILL");
         throw error;
       })
-      .finally(() => clearInterval(pollTimer));
+      .finally(() => cancelPoll?.());
     // After a success, nothing may delay its record.
     if (end.child?.code !== 0 || end.cause !== undefined) monitoring.error = await this.#endStderr();
     this.#hasSurvivors = end.hasSurvivors;

@@ -5,6 +5,7 @@ import { namesIn, viewOf } from "../../clients/typescript/values/index.ts";
 import { clockErrorOf, formatZoneConflict } from "../../server/schedules/host-errors.ts";
 import { CliError, exitCodes, usageError } from "../exit-codes.ts";
 import type { HttpClient } from "../http-client.ts";
+import type { RunHost } from "./host.ts";
 import type { RunOptions, RunPlan } from "./plan.ts";
 
 /** Long enough to outlast a restart of the whole cluster. */
@@ -28,15 +29,14 @@ export function scheduleFlagOf(path: string): string {
 }
 
 /** The result may not be the name of a zone. */
-function readHostZone(): string {
-  const { TZ = "" } = process.env;
+function readHostZone({ TZ = "" }: NodeJS.ProcessEnv): string {
   // Node.js ignores a POSIX rule such as `CET-1CEST`, and reports the system's zone. Every rule has a digit.
   if (/\d/.test(TZ)) return TZ.replace(/^:?(posix\/)?/, "");
   return Intl.DateTimeFormat().resolvedOptions().timeZone ?? "";
 }
 
 /** Returns undefined without `--schedule`. Throws a usage error. */
-export async function scheduledRunOf(options: RunOptions): Promise<ScheduledRun | undefined> {
+export async function scheduledRunOf(options: RunOptions, host: RunHost): Promise<ScheduledRun | undefined> {
   const { schedule: given, timeZone: zone, dueWithin, maxHold = dueWithinMsDefault, rerun } = options;
   if (given === undefined) {
     if ((zone ?? dueWithin ?? rerun) === undefined) return undefined;
@@ -51,14 +51,14 @@ export async function scheduledRunOf(options: RunOptions): Promise<ScheduledRun 
     throw usageError("--due-within must be between 1s and 400d");
   // Other runs start faster without this module.
   const { parseSchedule } = await import("../../server/schedules/schedule.ts");
-  const parsed = parseSchedule(given, zone ?? readHostZone());
+  const parsed = parseSchedule(given, zone ?? readHostZone(host.process.env));
   if ("message" in parsed) {
     const why =
       parsed.field === "timeZone" && zone === undefined ? "this host's time zone is unknown, so " : "";
     throw usageError(`${why}${scheduleFlagOf(`/schedule/${parsed.field}`)} ${parsed.message}`);
   }
   const { expression, timeZone } = parsed;
-  const startedAtMs = Math.floor(Date.now() - performance.now());
+  const startedAtMs = Math.floor(host.readClocks().wallMs - 1_000 * host.process.uptime());
   return {
     schedule: {
       expression,

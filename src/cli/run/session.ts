@@ -3,10 +3,10 @@
  * See `owner` in Guarantees §3.
  */
 
-import { randomBytes } from "node:crypto";
 import type { ClusterView, SessionView } from "../../api/types.ts";
 import { namedOwnerId } from "../../clients/typescript/protocol/index.ts";
 import type { ClaimStatus, ClientSession } from "../../clients/typescript/session/index.ts";
+import { randomHex } from "../../clients/typescript/transport/index.ts";
 import {
   isInvalidField,
   isOnlyPermits,
@@ -20,7 +20,7 @@ import type { HttpClient } from "../http-client.ts";
 import { holderOf, sessionIdOf } from "../operands.ts";
 import { borrowSession, openNamed, openSession } from "../sessions.ts";
 import { isOrphanedIn } from "./borrowers.ts";
-import { readEnclosing } from "./enclosing.ts";
+import type { NestingParts } from "./enclosing-claims.ts";
 import type { RunOptions } from "./plan.ts";
 import type { RunReport } from "./report.ts";
 import { scheduledTtlMs } from "./schedule.ts";
@@ -51,38 +51,39 @@ export interface Acquired extends RunSession {
   readonly guard: (() => ClaimStatus) | undefined;
 }
 
-/** Opens or joins the run's session. Rejects with CliError, or with the signal's reason. */
-export async function openRunSession(request: {
-  readonly client: HttpClient;
+interface SessionRequest extends NestingParts {
   readonly wanted: RequestedResources;
   readonly options: RunOptions;
   readonly report: RunReport;
   readonly signal: AbortSignal;
-}): Promise<RunSession> {
-  const { client, wanted, options, report, signal } = request;
+}
+
+/** Opens or joins the run's session. Rejects with CliError, or with the signal's reason. */
+export async function openRunSession(request: SessionRequest): Promise<RunSession> {
+  const { client, enclosing, options, report, signal } = request;
   const { ttl: ttlMs, label, as } = options;
-  const { sessionId, owner: inherited } = readEnclosing();
+  const { sessionId, owner: inherited } = enclosing;
   let isNested = sessionId !== undefined && inherited !== undefined;
   if (as !== undefined) {
     const name = holderOf(as);
     const session = await openNamed(client, { name, ttlMs, label, signal });
-    return { session, owner: ownerIn(session, wanted, name), isNested };
+    return { session, owner: ownerIn(session, request, name), isNested };
   }
   if (sessionId !== undefined) {
     const id = sessionIdOf(sessionId, "pass a valid ID");
-    const session = await borrow({ client, id, isNested, signal });
+    const session = await borrow(request, id, isNested);
     if (typeof session === "object") {
       const unused = [...(ttlMs === undefined ? [] : ["--ttl"]), ...(label === undefined ? [] : ["--label"])];
       const rest = unused.length === 0 ? "" : `; ${unused.join(" and ")} ignored`;
       const fields = { sessionRef: session.ref };
       report.info("session", `using the session of the enclosing run${rest}`, fields);
-      return { session, owner: ownerIn(session, wanted), isNested };
+      return { session, owner: ownerIn(session, request), isNested };
     }
     if (session === "run-ended") isNested = false;
     report.info("session", `${skipReasons[session]}; opening a new session`);
   }
   const session = await openOwn(client, options, signal);
-  return { session, owner: ownerIn(session, wanted), isNested };
+  return { session, owner: ownerIn(session, request), isNested };
 }
 
 async function openOwn(
@@ -106,16 +107,17 @@ async function openOwn(
  * acquires only permits under a named holder: it gets a new owner, so that its permits are not shared with
  * other runs. `name` is the named holder, if any.
  */
-function ownerIn({ id, kind }: ClientSession, wanted: RequestedResources, name?: string): string {
-  const { sessionId, owner } = readEnclosing();
+function ownerIn(session: ClientSession, { wanted, enclosing }: SessionRequest, name?: string): string {
+  const { id, kind } = session;
+  const { sessionId, owner } = enclosing;
   const inherited = sessionId === id ? owner : undefined;
   const isNew = kind === "named" && isOnlyPermits(wanted) && inherited?.startsWith(ownPrefix) !== true;
   const known = isNew ? undefined : (inherited ?? (name && namedOwnerId(name)));
-  return known ?? newOwner();
+  return known ?? newOwner(session);
 }
 
-export function newOwner(): string {
-  return `${ownPrefix}${randomBytes(8).toString("hex")}`;
+export function newOwner({ clock }: ClientSession): string {
+  return `${ownPrefix}${randomHex(clock.host, 8)}`;
 }
 
 const skipReasons = {
@@ -124,18 +126,17 @@ const skipReasons = {
 } as const;
 
 /** Returns the session from the environment, or the reason why this run cannot use it. */
-async function borrow(from: {
-  readonly client: HttpClient;
-  readonly id: string;
-  readonly isNested: boolean;
-  readonly signal: AbortSignal;
-}): Promise<ClientSession | keyof typeof skipReasons> {
-  const { client, id, isNested, signal } = from;
+async function borrow(
+  request: SessionRequest,
+  id: string,
+  isNested: boolean,
+): Promise<ClientSession | keyof typeof skipReasons> {
+  const { client, enclosing, signal } = request;
   // If this run has no endpoint in common with the enclosing run, it is using a different cluster.
-  const inherited = readEnclosing().endpoints;
+  const inherited = enclosing.endpoints;
   const isElsewhere =
     inherited.length > 0 && !inherited.some((endpoint) => client.endpoints.includes(endpoint));
-  if (await isOrphanedIn(client, id, signal)) return isElsewhere ? "elsewhere" : "run-ended";
+  if (await isOrphanedIn(request, id, signal)) return isElsewhere ? "elsewhere" : "run-ended";
   try {
     return await borrowSession(client, id, signal);
   } catch (error) {

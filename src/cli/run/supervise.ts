@@ -18,6 +18,7 @@ import type {
   LeaseOver,
   Revoke,
 } from "../../clients/typescript/session/index.ts";
+import type { ClientHost } from "../../clients/typescript/transport/index.ts";
 import { age, formatLeaseLoss } from "../messages.ts";
 import type { ForwardedSignal, RunSignals } from "../signals.ts";
 import { killAtMs, maxHoldTimes, type RunPlan } from "./plan.ts";
@@ -37,6 +38,7 @@ export type EndCause =
   | { readonly kind: "revoked"; readonly note: string };
 
 export interface Supervised {
+  readonly host: ClientHost;
   readonly group: Child;
   readonly session: ClientSession;
   /** The hold that protects the command. */
@@ -160,7 +162,7 @@ class Supervision {
       // A command that is still running when the run terminates it did not stop for the HUP.
       if (this.#child === undefined)
         signals.forgetHangUpAfter(this.#ending === undefined ? Math.max(reloadMsMin, plan.graceMs) : 0);
-      this.#warnings.maybeScan();
+      this.#warnings.maybeScan(this.#session.clock.now());
       this.#continueGroup();
       group.refresh(this.#termination());
       await this.#pause();
@@ -252,12 +254,14 @@ class Supervision {
    * hold the lock. The command must not run concurrently with that client.
    */
   async #resume(jumpedMs: number): Promise<void> {
-    const { group, hold, report } = this.#parts;
+    const { host, group, hold, report } = this.#parts;
+    const timeout = new AbortController();
+    host.after(resumeMsMax, () => timeout.abort(), true);
     this.#isResuming = true;
     this.#isGroupStopped = true;
     try {
       group.signal("SIGSTOP");
-      const session = await this.#session.resume(AbortSignal.timeout(resumeMsMax));
+      const session = await this.#session.resume(timeout.signal);
       session.add(hold);
       this.#session = session;
       const { signalAtMs, killAtMs: killAt } = this.#maxHold ?? {};
@@ -351,7 +355,7 @@ class Supervision {
       if (!isNested) group.signalBackground(signal);
       // Processes that a shell started in the background ignore both SIGINT and SIGQUIT.
       if (this.#child !== undefined && !group.isGone())
-        this.#reportLingering(performance.now() - this.#childEndedAtMs);
+        this.#reportLingering(this.#parts.host.readClocks().monotonicMs - this.#childEndedAtMs);
       return;
     }
     if (await group.watchdog.wasBroadcast(group.members())) {
@@ -377,7 +381,7 @@ class Supervision {
   #childEnded(end: ChildEnd): void {
     const { group, report, hold, plan, signals } = this.#parts;
     this.#child = end;
-    this.#childEndedAtMs = performance.now();
+    this.#childEndedAtMs = this.#parts.host.readClocks().monotonicMs;
     report.info("exited", `the command exited with ${end.signal ?? end.code}`, { ...end });
     // A shell dies of a stop signal at once, while its current step may still be working under the lock.
     if (this.#ignoresLeftovers && plan.forwardTo !== "command" && signals.lastStopSignal() !== undefined)
@@ -397,7 +401,7 @@ class Supervision {
         this.#leftoversKillAtMs = this.#session.clock.now() + plan.graceMs;
         this.#signalToStop();
       }
-      this.#stopReminders = remind((passedMs) => this.#reportLingering(passedMs));
+      this.#stopReminders = remind(this.#parts.host, (passedMs) => this.#reportLingering(passedMs));
     }
     this.#wake();
   }
@@ -414,7 +418,7 @@ class Supervision {
   }
 
   async #pause(): Promise<void> {
-    const { hold } = this.#parts;
+    const { host, hold } = this.#parts;
     const statuses = [this.#session.statusOf(hold.claimId), ...this.#otherStatuses()];
     const nowMs = this.#session.clock.now();
     const dues = [
@@ -428,9 +432,9 @@ class Supervision {
       this.#goneEveryMs = Math.min(goneMsMax, 1.5 * this.#goneEveryMs);
     }
     await new Promise<void>((resolve) => {
-      const timer = setTimeout(resolve, Math.min(everyMs, ...dues.map((due) => due - nowMs)));
+      const cancelTimer = host.after(Math.min(everyMs, ...dues.map((due) => due - nowMs)), resolve);
       this.#wake = () => {
-        clearTimeout(timer);
+        cancelTimer();
         resolve();
       };
     });

@@ -34,7 +34,7 @@ export class ProcessWarnings {
   #watchesOrphans = process.pid === 1;
   #watchesSurvivors = true;
   #scanEveryMs = scanEveryMsMin;
-  #scanAtMs = performance.now() + scanEveryMsMin;
+  #scanAtMs: number | undefined;
 
   /** Without `warnsEarly`, another user's process is reported only when a signal fails, so that cron stays quiet. */
   constructor(group: Child, report: RunReport, warnsEarly: boolean) {
@@ -43,10 +43,11 @@ export class ProcessWarnings {
     this.#watchesUsers = warnsEarly;
   }
 
-  maybeScan(): void {
-    if (performance.now() < this.#scanAtMs) return;
+  maybeScan(nowMs: number): void {
+    this.#scanAtMs ??= nowMs + scanEveryMsMin;
+    if (nowMs < this.#scanAtMs) return;
     this.#scanEveryMs = Math.min(scanEveryMsMax, 2 * this.#scanEveryMs);
-    this.#scanAtMs = performance.now() + this.#scanEveryMs;
+    this.#scanAtMs = nowMs + this.#scanEveryMs;
     if (this.#watchesUsers) this.#checkUsers();
     if (this.#watchesOrphans) this.#checkOrphans();
   }

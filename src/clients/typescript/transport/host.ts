@@ -1,6 +1,6 @@
 /**
  * The client's abstraction over its environment: clocks, timers and requests. Tests replace it to control
- * time. Only `connection.ts` and the renewal thread bypass it.
+ * time. Only `connection.ts` bypasses it.
  */
 import { randomBytes } from "node:crypto";
 import type { TokenSource } from "./credentials.ts";
@@ -39,6 +39,8 @@ export interface ClientHost {
   discardSilent?(origin: string, silentMs: number): void;
   /** Closes the connections that keepalives have left open to a node. */
   closeKeepAlives?(origin: string): void;
+  /** Starts the renewal thread. Default: a worker that all of the process's clients share. */
+  readonly startThread?: (onExit: () => void) => HostThread;
   /** Closes any connections that the host keeps open. */
   close?(): void;
   /**
@@ -51,6 +53,11 @@ export interface ClientHost {
    * HOLDFAST_TOKEN_FILE.
    */
   readonly token?: string | TokenSource | undefined;
+}
+
+export interface HostThread {
+  postMessage(message: unknown, transfer?: readonly object[]): void;
+  terminate(): unknown;
 }
 
 export function randomHex(host: ClientHost, bytes: number): string {

@@ -5,6 +5,6 @@ export { classify } from "./classify.ts";
 export { createConnectedHost } from "./connection.ts";
 export { caFor, tokenFor } from "./credentials.ts";
 export { createElapsedClock, type ElapsedClock } from "./elapsed-clock.ts";
-export { hostTrusting, machineHost, randomHex } from "./host.ts";
+export { type ClientHost, hostTrusting, machineHost, randomHex } from "./host.ts";
 export { exchange, open, readResponse } from "./http.ts";
 export { lookup } from "./lookup.ts";
