@@ -11,15 +11,15 @@ import { createElapsedClock, type ElapsedClock } from "../transport/elapsed-cloc
 import type { ClientHost } from "../transport/host.ts";
 import { passedMs } from "../transport/host-clock.ts";
 import { renewalOver } from "./keepalive.ts";
-import type { Lease } from "./lease.ts";
+import { type Lease, shiftLease } from "./lease.ts";
 import { createLeaseKeeper } from "./lease-keeper.ts";
 import { MainClock } from "./main-clock.ts";
 import { pendingMessages } from "./shared-thread.ts";
 import {
   type LeaseReport,
+  type LeaseSnapshot,
   type Renewal,
   type RenewalTask,
-  type StartingGrant,
   tokenWanted,
 } from "./thread-keeper.ts";
 import { createTokenSource } from "./token-supplier.ts";
@@ -69,7 +69,7 @@ export function serveRenewals(
 }
 
 function requestsTo({ clock, createHost, known }: ThreadState, task: RenewalTask): Requests {
-  const { configured: endpoints, clusterId, isAnonymous, grant, trust, hasSupplier, port } = task;
+  const { configured: endpoints, clusterId, isAnonymous, lease, trust, hasSupplier, port } = task;
   const create = (token: ClientHost["token"]): Requests => {
     if (task.acceptedToken !== undefined) fallbackOf(token)?.accept(task.acceptedToken);
     const host = createHost({ ca: trust.ca, token });
@@ -78,7 +78,7 @@ function requestsTo({ clock, createHost, known }: ThreadState, task: RenewalTask
       endpoints,
       clusterId,
       isAnonymous,
-      timeoutMs: grant.leaseMs,
+      timeoutMs: lease.leaseMs,
       learnEveryMs,
       host,
     });
@@ -111,18 +111,17 @@ function requestToken(port: MessagePort): Promise<string> {
 function renew(thread: ThreadState, task: RenewalTask): void {
   const { clock, mainClock, reports } = thread;
   const { port, sessionId, maxStallMs } = task;
-  const pending = [...pendingMessages<Renewal | StartingGrant>(port)];
-  const { grant, sentAt } = pending.findLast((message) => "grant" in message) ?? task;
+  const pending = [...pendingMessages<Renewal | LeaseSnapshot>(port)];
+  const start = pending.findLast((message) => "lease" in message) ?? task;
   const requests = requestsTo(thread, task);
   const send = renewalOver(requests, sessionId);
   const ended = new AbortController();
   let renewals = 0;
-  const sentAtMs = clock.now() - passedMs(sentAt, mainClock.translate(clock.host.readClocks()));
+  const startAtMs = clock.now() - passedMs(start.at, mainClock.translate(clock.host.readClocks()));
 
   const keeper = createLeaseKeeper({
     clock,
-    grant,
-    sentAtMs,
+    lease: shiftLease(start.lease, startAtMs - start.lease.nowMs),
     send: (request) => {
       const stalledMs = clock.now() - thread.aliveAtMs;
       return stalledMs > maxStallMs ? Promise.resolve({ kind: "no-response", stalledMs }) : send(request);
@@ -139,16 +138,16 @@ function renew(thread: ThreadState, task: RenewalTask): void {
     const endpoints = requests.members;
     port.postMessage({
       at,
-      sentAt,
-      sentAtMs,
+      startAt: start.at,
+      startAtMs,
       lease: keeper.current(),
       renewals,
       endpoints,
     } satisfies LeaseReport);
   };
 
-  const handleMessage = (message: Renewal | StartingGrant | string): void => {
-    if (typeof message === "string" || "grant" in message) return;
+  const handleMessage = (message: Renewal | LeaseSnapshot | string): void => {
+    if (typeof message === "string" || "lease" in message) return;
     const { renewal, seen } = message;
     void keeper.renew(seen === undefined ? {} : { seen }).then(() => {
       renewals = Math.max(renewals, renewal);

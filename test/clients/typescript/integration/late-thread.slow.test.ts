@@ -33,18 +33,9 @@ function runWithLateThread(work: string) {
   return startFile(process.execPath, ["--input-type=module", "-e", code], { cwd: root, environment }).ended;
 }
 
-it.each([
-  ["the thread has not started within the TTL", "await sleep(4000);"],
-  ["the event loop is blocked as a late thread starts", "await sleep(4000); startThread(); block(4000);"],
-  [
-    "the event loop is blocked after a late thread has started",
-    "await sleep(4000); startThread(); await sleep(1000); block(4000);",
-  ],
-])("keeps the lock if %s", async (_, work) => {
-  expect(await runWithLateThread(work)).toMatchObject({ code: 0, stdout: "true\n" });
-});
+// thread-keeper.test.ts has the other cases, in virtual time.
+it("keeps the lock if the event loop is blocked as a late thread starts", async () => {
+  const ran = await runWithLateThread("await sleep(4000); startThread(); block(4000);");
 
-it("loses the lock if neither thread can renew it", async () => {
-  const ran = await runWithLateThread("await sleep(1000); block(4000); startThread(); await sleep(500);");
-  expect(ran).toMatchObject({ stdout: "false\n" });
+  expect(ran).toMatchObject({ code: 0, stdout: "true\n" });
 });
