@@ -1,10 +1,13 @@
 /**
- * Retries the requests that follow a command's exit: releasing the claim, and writing the note that records
- * the job as done.
+ * Limits how long a run retries the requests that follow its command's exit, and explains their result.
  */
 
-import type { ClientSession } from "../../clients/typescript/session/index.ts";
-import { type ClientHost, sleep } from "../../clients/typescript/transport/index.ts";
+import {
+  type ClientSession,
+  type FinishResult,
+  retryUntilFinal,
+} from "../../clients/typescript/session/index.ts";
+import type { ClientHost } from "../../clients/typescript/transport/index.ts";
 import { problemOf } from "../../clients/typescript/values/index.ts";
 import { detailOf } from "../api-failure.ts";
 import { CliError } from "../exit-codes.ts";
@@ -34,7 +37,6 @@ interface Retrying {
   readonly isHeld?: () => boolean;
 }
 
-const retryEveryMs = 250;
 /**
  * The minimum time to keep retrying, even if the session has probably expired. A late response still shows
  * whether the lock was held until the command exited.
@@ -69,36 +71,32 @@ export async function retryUntilDecided(
   const startedMs = clock.now();
   let untilMs = Math.max(session.lease().ttlUntilMs, startedMs + tryMsMin);
   let detail = "no node responded";
-  const undecided = (): RetryOutcome => {
-    // The session was still being renewed during the retries. Renewals stop now, so the remaining time is
-    // measured from the last renewal.
-    return { kind: "undecided", detail, leftMs: Math.max(0, session.lease().ttlUntilMs - clock.now()) };
-  };
-  let isTransient = false;
-  for (;;) {
-    if (isTransient && isHeld?.()) untilMs = Math.max(untilMs, session.lease().ttlUntilMs);
-    const leftMs = untilMs - clock.now();
-    if (leftMs <= 0 || signal.aborted) return undecided();
-    try {
-      const response = await send({ timeoutMs: leftMs, signal });
-      if (response.status === 200) return { kind: "done" };
-      if ([403, 404, 409, 410].includes(response.status) && problemOf(response).code !== "forbidden")
-        return { kind: "lost", detail: await lossReason(session, response) };
-      detail = detailOf(response);
-      // Do not retry a note that exceeds the cluster's size limit.
-      if (response.status === 422) return undecided();
-      isTransient = response.status >= 500;
-    } catch (error) {
-      if (error instanceof CliError) detail = error.failure.detail;
-      else if (!signal.aborted) throw error;
-      isTransient = true;
-      if (session.hasLapsed) {
-        const spentMs = clock.now() - Math.max(startedMs, session.lease().validUntilMs);
-        untilMs = Math.max(untilMs, clock.now() + cleanup.extend(spentMs));
-      }
+  const mayRetry = ({ kind, response }: FinishResult): boolean => {
+    const { ttlUntilMs, validUntilMs } = session.lease();
+    if (response !== undefined) detail = detailOf(response);
+    if (kind === "transient" && isHeld?.()) untilMs = Math.max(untilMs, ttlUntilMs);
+    if (response === undefined && session.hasLapsed) {
+      const spentMs = clock.now() - Math.max(startedMs, validUntilMs);
+      untilMs = Math.max(untilMs, clock.now() + cleanup.extend(spentMs));
     }
-    await sleep(retryEveryMs, signal, clock.host).catch(() => {});
+    return clock.now() < untilMs && !signal.aborted;
+  };
+  const handleError = (error: unknown): undefined => {
+    if (error instanceof CliError) detail = error.failure.detail;
+    else if (!signal.aborted) throw error;
+  };
+  const { kind, response } = await retryUntilFinal(clock.host, {
+    send: () => send({ timeoutMs: untilMs - clock.now(), signal }).catch(handleError),
+    mayRetry,
+  });
+  if (kind === "final") {
+    if (response.status === 200) return { kind: "done" };
+    // 422 is a note that exceeds the cluster's size limit.
+    if (response.status !== 422) return { kind: "lost", detail: await lossReason(session, response) };
+    detail = detailOf(response);
   }
+  // Renewals stop now, so the remaining time is measured from the last one.
+  return { kind: "undecided", detail, leftMs: Math.max(0, session.lease().ttlUntilMs - clock.now()) };
 }
 
 /**
