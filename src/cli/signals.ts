@@ -88,7 +88,10 @@ export interface SignalReceiver {
 }
 
 export interface SignalHost extends Pick<ClientHost, "readClocks"> {
-  readonly process: Pick<NodeJS.Process, "pid" | "on" | "kill" | "exit">;
+  readonly process: Pick<
+    NodeJS.Process,
+    "pid" | "on" | "removeAllListeners" | "kill" | "exit" | "stderr" | "getActiveResourcesInfo"
+  >;
 }
 
 export type RunSignals = ReturnType<typeof watchRunSignals>;
@@ -124,10 +127,19 @@ export function watchRunSignals(host: SignalHost, ignored: readonly ForwardedNam
     process.kill(process.pid, "SIGSTOP");
   });
   process.on("SIGCONT", () => receiver?.continued());
+  const lastStopSignal = (): ForwardedSignal | undefined =>
+    stopSignal ?? (hangUpAtMs === undefined ? undefined : "SIGHUP");
+  // At exit, Node.js waits for blocked reads and writes, and runs no handler. Only a default action ends that.
+  process.on("exit", () => {
+    if (!process.getActiveResourcesInfo().some((name) => name.startsWith("FSReq"))) return;
+    for (const name of ["HUP", "INT", "QUIT", "TERM"] as const)
+      if (!ignored.includes(name)) process.removeAllListeners(`SIG${name}`);
+    if (controller.signal.aborted && process.stderr.writableLength > 0)
+      process.kill(process.pid, lastStopSignal());
+  });
   return {
     /** Returns the last termination signal, whether it was handled by `run` or forwarded to its command. */
-    lastStopSignal: (): ForwardedSignal | undefined =>
-      stopSignal ?? (hangUpAtMs === undefined ? undefined : "SIGHUP"),
+    lastStopSignal,
     /** Call this while the command runs. A HUP that it has survived for `ms` was a reload, not a request to stop. */
     forgetHangUpAfter: (ms: number): void => {
       if (hangUpAtMs !== undefined && host.readClocks().monotonicMs - hangUpAtMs >= ms)

@@ -64,7 +64,7 @@ function patchProcess(): void {
   }
   const on = process.on.bind(process) as (event: string, listener: () => void) => NodeJS.Process;
   const listen = (event: string, listener: () => void): NodeJS.Process =>
-    contexts.getStore() !== undefined && /^(SIG|uncaughtException)/.test(event)
+    contexts.getStore() !== undefined && /^(SIG|exit|uncaughtException)/.test(event)
       ? process
       : on(event, listener);
   process.on = listen as typeof process.on;

@@ -4,7 +4,7 @@
  * docs/reference/run.md for the rules and their rationale.
  */
 
-import { sleep } from "../../clients/typescript/transport/index.ts";
+import { sleep, untilAborted } from "../../clients/typescript/transport/index.ts";
 import type { Invocation } from "../declare.ts";
 import { CliError, exitCodes } from "../exit-codes.ts";
 import { connect } from "../http-client.ts";
@@ -18,6 +18,7 @@ import { createRunReport } from "../run/report.ts";
 import { Run } from "../run/run.ts";
 import { scheduledRunOf } from "../run/schedule.ts";
 import { signalExitCode, watchRunSignals } from "../signals.ts";
+import { flush, isBackedUp, queueWrites } from "../stderr-queue.ts";
 
 export async function run(invocation: Invocation<RunOptions>, host = processHost): Promise<number> {
   return runUnder(host, invocation, async (parts, retryUntilMs) => {
@@ -104,9 +105,10 @@ async function runUnder(
 ): Promise<number> {
   const words = operands.filter((word) => word !== undefined);
   const { env, stderr } = host.process;
-  const report = createRunReport(stderr, output, options);
+  const report = createRunReport(host, output, options);
   // From this point until the claim is released, signals do not terminate this process.
   const signals = watchRunSignals(host, options.ignore, options.isElection === true && !host.isOnTerminal());
+  const stopQueueing = queueWrites(stderr);
   let plan: RunPlan | undefined;
   try {
     const scheduled = await scheduledRunOf(options, host);
@@ -118,11 +120,14 @@ async function runUnder(
     );
     // Cron would mail the notice from every host.
     const isQuiet = (plan.once ?? scheduled) !== undefined && !stderr.isTTY && !report.isVerbose;
+    const { note } = createOutput(options.output ?? "text", stderr);
     const client = connect({ ...options, timeout }, undefined, {
       // A cluster that the user has named may be restarting. At the default endpoints, there probably is none.
       ...((options.endpoint ?? scheduled) && { usesFullTimeout: true }),
       host,
-      note: isQuiet ? () => undefined : createOutput(options.output ?? "text", stderr).note,
+      note: (event, text) => {
+        if (!isQuiet && !isBackedUp(stderr)) note(event, text);
+      },
     });
     const cleanup = new Cleanup({ name: plan.name, client, signals, report });
     const parts = { host, enclosing: readEnclosing(env), plan, options, client, signals, report, cleanup };
@@ -139,5 +144,8 @@ async function runUnder(
       log("skipped", `skipped: ${failure.detail.replace(/\n\s*(?=[A-Z])/g, ". ").replace(/\n\s*/g, ", ")}`);
     else report.failure({ ...failure, exitCode });
     return exitCode;
+  } finally {
+    await untilAborted(flush(stderr), signals.untilStopped()).catch(report.flushBriefly);
+    stopQueueing();
   }
 }

@@ -4,7 +4,7 @@ import type { SignalHost } from "../signals.ts";
 import { isOnTerminal, startChild } from "./process/child.ts";
 
 export interface RunHost extends ClientHost {
-  readonly process: SignalHost["process"] & Pick<NodeJS.Process, "env" | "stderr" | "uptime">;
+  readonly process: SignalHost["process"] & Pick<NodeJS.Process, "env" | "uptime">;
   readonly isOnTerminal: typeof isOnTerminal;
   readonly startChild: typeof startChild;
 }

@@ -5,25 +5,35 @@
  */
 
 import type { BlockerView, WaitsForView } from "../../api/types.ts";
-import type { ClientHost } from "../../clients/typescript/transport/index.ts";
+import { type ClientHost, sleep } from "../../clients/typescript/transport/index.ts";
 import { parseProblem } from "../../clients/typescript/values/index.ts";
 import type { CliFailure } from "../exit-codes.ts";
 import { createOutput, type Output } from "../output.ts";
+import { flush, isBackedUp } from "../stderr-queue.ts";
+import type { RunHost } from "./host.ts";
 
 type Log = Output["note"];
 
 export type RunReport = ReturnType<typeof createRunReport>;
 
+/** Events that repeat for as long as a wait or an outage lasts. */
+const reminders: ReadonlySet<string> = new Set(["waiting", "still-waiting", "still-lingering", "again"]);
+const flushMsMax = 250;
+
 export function createRunReport(
-  stderr: NodeJS.WriteStream,
+  host: RunHost,
   output: Output,
   options: { readonly verbose?: boolean | undefined; readonly json?: boolean | undefined },
 ) {
+  const { stderr } = host.process;
   const isJson = options.json === true || output.format !== "text";
   const isVerbose = isJson || options.verbose === true;
   const events = createOutput(isJson ? "ndjson" : "text", stderr);
-  /** Always printed. */
-  const warn: Log = (event, text, fields) => events.note(event, isJson ? text : `holdfast: ${text}`, fields);
+  /** Printed even without -v. */
+  const warn: Log = (event, text, fields) => {
+    if (reminders.has(event) && isBackedUp(stderr)) return;
+    events.note(event, isJson ? text : `holdfast: ${text}`, fields);
+  };
   /** Printed only with -v or JSON output. */
   const info: Log = (event, text, fields) => {
     if (isVerbose) warn(event, text, fields);
@@ -39,7 +49,9 @@ export function createRunReport(
     const { reason, blockedBy } = parseProblem(failed.body);
     events.note("failed", detail, { code, exitCode, detail, reason, blockedBy, ...fields });
   };
-  return { warn, info, hint, failure, isVerbose };
+  /** Waits until the messages have been written, unless the reader has stalled. */
+  const flushBriefly = (): Promise<void> => Promise.race([flush(stderr), sleep(flushMsMax, undefined, host)]);
+  return { warn, info, hint, failure, flushBriefly, isVerbose };
 }
 
 /** Delay before the first reminder, long enough that a typical wait prints nothing. */

@@ -151,6 +151,8 @@ export class Run {
     };
     const environment = commandEnvironment(context, host.process.env);
     if (plan.keepsStderr) await this.#captureStderr();
+    // The messages so far should precede the command's output.
+    await report.flushBriefly();
     // Yield to the event loop so that pending signals are handled before the final check.
     await new Promise((resolve) => setImmediate(resolve));
     await new Promise((resolve) => setImmediate(resolve));

@@ -62,6 +62,7 @@ export class VirtualRun extends VirtualProcess {
     const startMs = world.nowMs;
     const process = Object.assign(this.#signals, {
       pid: 100,
+      getActiveResourcesInfo: () => [],
       env: options.environment ?? {},
       stderr: Object.assign(this.stderrStream, { isTTY: isOnTerminal }),
       uptime: () => (world.nowMs - startMs) / 1_000,
