@@ -4,14 +4,14 @@ import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { createInterface } from "node:readline";
 import { describe, expect, it, onTestFinished } from "vitest";
+import { BroadcastDetector, sharesCgroup } from "../../src/cli/run/process/broadcasts.ts";
 import { type Evidence, hasOnlyZombies, membersOf } from "../../src/cli/run/process/membership.ts";
 import { parseStat, procFs } from "../../src/cli/run/process/proc-fs.ts";
 import type { ProcessRow, ProcessTable } from "../../src/cli/run/process/process-row.ts";
 import { ProcessTree } from "../../src/cli/run/process/process-tree.ts";
 import { kill, processTable } from "../../src/cli/run/process/processes.ts";
 import { parsePs, psTable } from "../../src/cli/run/process/ps.ts";
-import { sharesCgroup, Watchdog } from "../../src/cli/run/process/watchdog.ts";
-import { pause, until } from "../support/wait.ts";
+import { until } from "../support/wait.ts";
 
 function row(pid: number, ppid: number, session: number, more: Partial<ProcessRow> = {}): ProcessRow {
   return { pid, ppid, pgid: pid, session, startedAt: pid, isZombie: false, ...more };
@@ -166,24 +166,22 @@ it.each([
 );
 
 it.runIf(process.platform === "linux")(
-  "a stopped watchdog reports a signal that is still pending",
+  "a stopped detector reports a signal that is still pending",
   async () => {
     const { state } = ProcessTree.create("marker", false);
-    const tree = { ...state, command: { pid: 2 ** 30, startedAt: 0 } };
-    const watchdog = new Watchdog({ tree, signal: undefined, graceMs: 0, deadlineMs: 0 }, false);
-    onTestFinished(() => watchdog.end());
+    const detector = new BroadcastDetector(false);
+    onTestFinished(() => detector.end());
     const isShell = ({ ppid, pid }: ProcessRow) =>
       ppid === process.pid && processTable.programOf(pid) === "sh";
+    await until(() => processTable.list(state.since, processTable.mark()).some(isShell));
     const [{ pid }] = processTable.list(state.since, processTable.mark()).filter(isShell) as [ProcessRow];
     process.kill(pid, "SIGSTOP");
     await until(() => readFileSync(`/proc/${pid}/stat`, "latin1").includes(") T "));
-    // A signal right after the start never counts as broadcast.
-    await pause(100);
-    expect(await watchdog.wasBroadcast([process.pid])).toBe(false);
+    expect(await detector.wasBroadcast([process.pid])).toBe(false);
 
     process.kill(pid, "SIGTERM");
 
-    expect(await watchdog.wasBroadcast([process.pid])).toBe(true);
+    expect(await detector.wasBroadcast([process.pid])).toBe(true);
   },
 );
 

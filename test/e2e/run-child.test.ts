@@ -59,17 +59,17 @@ function signalAll(pid: number, signalName: NodeJS.Signals): void {
   }
 }
 
-function watchdogOf(run: number): number | undefined {
-  const { stdout } = spawnSync("pgrep", ["-P", String(run), "-f", "holdfast-watchdog"], { encoding: "utf8" });
+function shellOf(run: number, role: string): number | undefined {
+  const { stdout } = spawnSync("pgrep", ["-P", String(run), "-f", `holdfast-${role}`], { encoding: "utf8" });
   return Number(stdout) || undefined;
 }
 
-/** Terminates the run's watchdog, and waits for the next one. */
-async function replaceWatchdog(run: number): Promise<void> {
-  await until(() => watchdogOf(run) !== undefined);
-  const first = watchdogOf(run) as number;
-  signal(first, "SIGTERM");
-  await until(() => (watchdogOf(run) ?? first) !== first);
+/** Kills one of the run's shells, and waits for the next one. */
+async function replaceShell(run: number, role: string): Promise<void> {
+  await until(() => shellOf(run, role) !== undefined);
+  const first = shellOf(run, role) as number;
+  signal(first, "SIGKILL");
+  await until(() => (shellOf(run, role) ?? first) !== first);
 }
 
 async function sessionOf(running: ReturnType<typeof run>): Promise<string> {
@@ -191,11 +191,9 @@ describe("`holdfast run`", () => {
     const runPid = running.child.pid ?? 0;
 
     await waitForRunEvent(running, "started");
-    // A run always forwards a signal that arrives while its command is starting.
-    await pause(100);
 
     for (let i = 1; i <= 2; i++) {
-      await until(() => watchdogOf(runPid) !== undefined);
+      await until(() => shellOf(runPid, "signals") !== undefined);
       signalAll(runPid, "SIGTERM");
       await running.waitForOutput("stdout", new RegExp(`^got ${i}$`, "m"));
     }
@@ -206,12 +204,12 @@ describe("`holdfast run`", () => {
     expect(result.code).toBe(2);
   });
 
-  test("still forwards a signal after an earlier one was sent only to its watchdog", async () => {
+  test("still forwards a signal after an earlier one was sent only to its broadcast detector", async () => {
     const running = run([name(), "-c", `trap 'echo got; exit 3' TERM; echo "pids $$"; ${forever}`]);
     await pidsAfter(running, "pids");
     await waitForRunEvent(running, "started");
     const { pid = 0 } = running.child;
-    await replaceWatchdog(pid);
+    await replaceShell(pid, "signals");
 
     running.child.kill("SIGTERM");
 
@@ -417,7 +415,7 @@ describe("if `holdfast run` is killed", () => {
     const script = `trap 'sleep 0.3; echo cleaned; exit' USR1; echo "pids $$"; ${forever}`;
     const running = run([name(), "--on-lost", "USR1", "--grace", "1m", "-c", script]);
     await pidsAfter(running, "pids");
-    await replaceWatchdog(running.pid);
+    await replaceShell(running.pid, "watchdog");
     // The new watchdog gets its orders right after it is spawned.
     await pause(200);
 

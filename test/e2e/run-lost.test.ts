@@ -66,14 +66,14 @@ describe("`holdfast run`", () => {
     expect(eventOf(result, "lost")).toMatchObject({ cause: "lapsed" });
   });
 
-  test("kills the command and exits with 90 on resuming from a pause past the deadline", async () => {
+  test("exits with 90 on resuming from a pause in which its watchdog has killed the command", async () => {
     const lockName = name();
     const running = runShort([lockName, "-c", `echo "pids $$"; ${forever}`]);
     const [pid = 0] = await pidsAfter(running, "pids");
 
     signal(running.pid, "SIGSTOP");
     await until(async () => (await lock(lockName))["state"] === "free");
-    expect(isRunning(pid)).toBe(true);
+    await waitForExit(pid);
     signal(running.pid, "SIGCONT");
 
     const result = await running.ended;
@@ -88,14 +88,14 @@ describe("`holdfast run`", () => {
     const [pid = 0] = await pidsAfter(running, "pids");
 
     signal(running.pid, "SIGSTOP");
-    await until(async () => (await lock(lockName))["state"] === "free");
     running.child.stdin?.end("\n");
     await waitForExit(pid);
+    await until(async () => (await lock(lockName))["state"] === "free");
     signal(running.pid, "SIGCONT");
 
     const result = await running.ended;
     expect(result.code).toBe(90);
-    expect(eventOf(result, "failed")).toMatchObject({ code: "claim-lost", exitCode: 90 });
+    expect(eventOf(result, "lost")).toMatchObject({ cause: "lapsed" });
   });
 
   test("exits with 90, and kills the command before the lock-delay ends and the lock is regranted", async () => {

@@ -161,10 +161,12 @@ export class Run {
       if (status?.kind === "over") throw sessionLost(status.over);
     const watch = watchesClaim ? new ReleaseWatch(client, session, hold.claimId) : undefined;
     const hasOwnSession = !isTerminal && !isNested;
+    const deadlineMs = host.readClocks().monotonicMs + session.leftMs();
     const termination = {
       signal: `SIG${plan.onLost}`,
       graceMs: plan.graceMs,
-      leftMs: session.leftMs(),
+      deadlineMs,
+      killAtMs: deadlineMs,
     } as const;
     const group = await host.startChild({
       file,

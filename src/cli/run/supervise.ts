@@ -21,9 +21,11 @@ import type {
 import type { ClientHost } from "../../clients/typescript/transport/index.ts";
 import { age, formatLeaseLoss } from "../messages.ts";
 import type { ForwardedSignal, RunSignals } from "../signals.ts";
-import { killAtMs, maxHoldTimes, type RunPlan } from "./plan.ts";
-import type { Child, ChildEnd, Termination } from "./process/child.ts";
+import { formatClockJump, isOverByJump, watchJumps } from "./clock-jumps.ts";
+import { clipGrace, killAtMs, maxHoldTimes, type RunPlan } from "./plan.ts";
+import type { Child, ChildEnd } from "./process/child.ts";
 import { formatProcesses, namedProcesses, ProcessWarnings } from "./process/process-warnings.ts";
+import type { Termination } from "./process/watchdog.ts";
 import { type RunReport, remind } from "./report.ts";
 
 /** Why `run` terminated the group. */
@@ -110,6 +112,8 @@ class Supervision {
   readonly #warnings: ProcessWarnings;
   /** True if the last KILL left only processes that cannot be signaled. */
   #hasOnlySurvivors = false;
+  /** The watchdog's deadline on the session's clock, and that clock's offset when the deadline was set. */
+  #deadline = { atMs: Number.NaN, offsetMs: 0 };
   #isKilled = false;
   #isInJeopardy = false;
   #isFinished = false;
@@ -150,7 +154,7 @@ class Supervision {
       if (hasExited || (this.#hasOnlySurvivors && this.#ending?.cause.kind === "lost")) {
         this.#stopReminders();
         this.#isFinished = true;
-        await group.watchdog.end();
+        if (await group.endWatch()) this.#handleFreeze();
         return {
           child: this.#child,
           hasSurvivors: !hasExited,
@@ -164,7 +168,8 @@ class Supervision {
         signals.forgetHangUpAfter(this.#ending === undefined ? Math.max(reloadMsMin, plan.graceMs) : 0);
       this.#warnings.maybeScan(this.#session.clock.now());
       this.#continueGroup();
-      group.refresh(this.#termination());
+      // After a clock jump, the watchdog keeps its deadline until the cluster has responded.
+      if (!this.#isResuming) group.refresh(this.#termination());
       await this.#pause();
     }
   }
@@ -199,13 +204,35 @@ class Supervision {
       this.#applyRevoke(nowMs);
       // Leftovers that are being terminated do not make a finished command exceed its hold.
       const isTerminating = this.#ending !== undefined || this.#leftoversKillAtMs !== undefined;
-      if (!isTerminating && this.#maxHold !== undefined && nowMs >= this.#maxHold.signalAtMs) {
-        const cause =
-          this.#revoke === undefined ? { kind: "max-hold" } : { kind: "revoked", note: this.#revoke.note };
-        this.#end(cause as EndCause, this.#maxHold.killAtMs, nowMs);
-      }
+      if (!isTerminating && this.#maxHold !== undefined && nowMs >= this.#maxHold.signalAtMs)
+        this.#end(this.#maxHoldCause, this.#maxHold.killAtMs, nowMs);
     }
     if (nowMs >= this.#killAtMs) this.#kill();
+  }
+
+  get #maxHoldCause(): EndCause {
+    return this.#revoke === undefined ? { kind: "max-hold" } : { kind: "revoked", note: this.#revoke.note };
+  }
+
+  /** The watchdog may have killed unfinished work, so the command's exit code proves nothing. */
+  #handleFreeze(): void {
+    const { group, hold } = this.#parts;
+    // Ignored leftovers would stay stopped forever.
+    group.signal("SIGKILL");
+    if (this.#ending !== undefined) return;
+    const status = this.#session.statusOf(hold.claimId);
+    const nowMs = this.#session.clock.now();
+    const isOwnLease = status.kind === "over";
+    const cause: EndCause =
+      !isOwnLease && nowMs >= (this.#maxHold?.killAtMs ?? Infinity)
+        ? this.#maxHoldCause
+        : { kind: "lost", over: isOwnLease ? status.over : { kind: "lapsed" }, isOwnLease };
+    this.#ending = { cause, killAtMs: nowMs };
+    this.#reportEnd(
+      cause,
+      { signal: "KILL", killInMs: 0 },
+      "this process was frozen, so its watchdog stopped the command",
+    );
   }
 
   /** Infinite unless the processes have been signaled to stop. */
@@ -218,14 +245,25 @@ class Supervision {
   }
 
   #termination(): Termination {
-    const { hold, plan } = this.#parts;
+    const { host, hold, plan, lockDelayMs } = this.#parts;
     const statuses = [this.#session.statusOf(hold.claimId), ...this.#otherStatuses()];
     const deadlines = statuses.map((status) =>
       status.kind === "held" ? status.untilMs : status.knownUntilMs,
     );
-    const untilMs = Math.min(...deadlines, (this.#ending ?? this.#maxHold)?.killAtMs ?? Infinity);
-    const signal = this.#ending === undefined ? (`SIG${plan.onLost}` as const) : undefined;
-    return { signal, graceMs: plan.graceMs, leftMs: untilMs - this.#session.clock.now() };
+    // After a loss, only the rest of the grace period counts.
+    const leaseUntilMs = this.#ending?.cause.kind === "lost" ? Infinity : Math.min(...deadlines);
+    const holdUntilMs = (this.#ending ?? this.#maxHold)?.killAtMs ?? Infinity;
+    const atMs = Math.min(leaseUntilMs, holdUntilMs);
+    // A deadline is converted only once, so that a later jump of the wall clock does not advance it.
+    if (atMs !== this.#deadline.atMs)
+      this.#deadline = { atMs, offsetMs: host.readClocks().monotonicMs - this.#session.clock.now() };
+    const { offsetMs } = this.#deadline;
+    return {
+      signal: this.#ending === undefined ? `SIG${plan.onLost}` : undefined,
+      graceMs: plan.graceMs,
+      deadlineMs: atMs + offsetMs,
+      killAtMs: Math.min(leaseUntilMs + clipGrace(plan.graceMs, lockDelayMs), holdUntilMs) + offsetMs,
+    };
   }
 
   #otherStatuses(): readonly ClaimStatus[] {
@@ -290,12 +328,24 @@ class Supervision {
   }
 
   #end(cause: EndCause, killAt: number, nowMs: number): void {
-    const { plan, report } = this.#parts;
-    const { name, onLost } = plan;
+    const { onLost } = this.#parts.plan;
     this.#ending = { cause, killAtMs: killAt };
     const leftMs = Math.max(0, killAt - nowMs);
-    const fields = { lock: name, signal: onLost, killInMs: Math.floor(leftMs) };
     const then = `sending ${onLost} to the command, then KILL in ${age(leftMs)}`;
+    this.#reportEnd(cause, { signal: onLost, killInMs: Math.floor(leftMs) }, then);
+    this.#signalToStop();
+  }
+
+  #reportEnd(
+    cause: EndCause,
+    action: { readonly signal: string; readonly killInMs: number },
+    then: string,
+  ): void {
+    const {
+      plan: { name },
+      report,
+    } = this.#parts;
+    const fields = { lock: name, ...action };
     if (cause.kind === "lost") {
       const { over } = cause;
       const { reason, note } = over as Partial<LeaseEnd>;
@@ -311,7 +361,6 @@ class Supervision {
     } else {
       report.warn("max-hold", `the hold on ${name} is about to expire; ${then}`, fields);
     }
-    this.#signalToStop();
   }
 
   #signalToStop(): void {
@@ -358,8 +407,8 @@ class Supervision {
         this.#reportLingering(this.#parts.host.readClocks().monotonicMs - this.#childEndedAtMs);
       return;
     }
-    if (await group.watchdog.wasBroadcast(group.members())) {
-      // A nested run's watchdog shares its process group, so the signal may have been sent only to that group.
+    if (await group.wasBroadcast()) {
+      // A nested run's detector shares its process group, so the signal may have been sent only to that group.
       if (isNested) group.signalBackground(signal);
       const text = `${signal} was sent to all processes, including the command; not forwarding it`;
       return report.info("signal", text, { signal });
@@ -439,44 +488,4 @@ class Supervision {
       };
     });
   }
-}
-
-/**
- * Measures wall clock jumps. The monotonic clock stops while the host is suspended, so a lease's age is the
- * larger of the elapsed monotonic and wall clock times (`transport/elapsed.ts`). A forward jump therefore
- * looks like a suspend, and only the cluster knows whether the session is still live.
- */
-export function watchJumps(clock: ClientSession["clock"]) {
-  const monotonicMs = (): number => clock.host.readClocks().monotonicMs;
-  let goodMs = 0;
-  /** Call this while the lease is valid. Jumps are measured from the last call. */
-  const sawGood = (): void => {
-    // On a busy host, time may pass between the two clock readings. With the clocks read in this order, the
-    // delay can make a jump look smaller, but never larger.
-    const beforeMs = monotonicMs();
-    goodMs = clock.now() - beforeMs;
-  };
-  sawGood();
-  /** Returns how far the lease clock has run ahead of the monotonic clock since `sawGood` was last called. */
-  const jumpedMs = (): number => clock.now() - monotonicMs() - goodMs;
-  return { sawGood, jumpedMs };
-}
-
-/** Formats a clock jump in whole seconds, because the two clocks are not read at the same instant. */
-export function formatClockJump(jumpedMs: number): string {
-  return `the system clock jumped by ${age(1000 * Math.round(jumpedMs / 1000))}`;
-}
-
-/**
- * Smaller jumps are ignored: they are rounding errors, or clock corrections too small to expire a lease on
- * their own.
- */
-const jumpMsMin = 1000;
-
-/** Returns true if the deadline has passed only because of the clock jump. */
-export function isOverByJump(
-  { over, knownUntilMs }: ClaimStatus & { readonly kind: "over" },
-  { nowMs, jumpedMs }: { readonly nowMs: number; readonly jumpedMs: number },
-): boolean {
-  return over.kind === "lapsed" && jumpedMs >= jumpMsMin && nowMs - jumpedMs < knownUntilMs;
 }

@@ -5,7 +5,8 @@ import { elect, run } from "../../../src/cli/commands/run.ts";
 import { createOutput } from "../../../src/cli/output.ts";
 import { createProgram } from "../../../src/cli/program.ts";
 import type { RunHost } from "../../../src/cli/run/host.ts";
-import type { Child, ChildEnd, Launch, Termination } from "../../../src/cli/run/process/child.ts";
+import type { Child, ChildEnd, Launch } from "../../../src/cli/run/process/child.ts";
+import type { Termination } from "../../../src/cli/run/process/watchdog.ts";
 import { type Faults, VirtualProcess, type WorkSpan, type World } from "./world.ts";
 
 export interface VirtualRunOptions {
@@ -123,7 +124,8 @@ export class VirtualCommand implements Child {
   /** No real process has this ID. */
   readonly pid = 2 ** 30;
   readonly ended: Promise<ChildEnd>;
-  readonly watchdog = { wasBroadcast: async () => false, end: async () => undefined };
+  readonly wasBroadcast = async () => false;
+  endWatch = async () => false;
   readonly launch: Launch;
   readonly span: WorkSpan;
   /** When each signal first arrived. */

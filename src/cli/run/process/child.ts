@@ -14,19 +14,14 @@ import { isatty } from "node:tty";
 import { CliError } from "../../exit-codes.ts";
 import { withProcessMarker } from "../enclosing.ts";
 import { spawnExitCode } from "../plan.ts";
+import { BroadcastDetector } from "./broadcasts.ts";
 import { ProcessTree } from "./process-tree.ts";
 import { kill, processTable } from "./processes.ts";
-import { monotonicMs, Watchdog, type WatchdogOrders } from "./watchdog.ts";
+import { type Termination, Watchdog } from "./watchdog.ts";
 
 export interface ChildEnd {
   readonly code: number | null;
   readonly signal: NodeJS.Signals | null;
-}
-
-/** How to terminate the command if the run is killed. */
-export interface Termination extends Pick<WatchdogOrders, "signal" | "graceMs"> {
-  /** The time until the command must have stopped, unless the lease is renewed. */
-  readonly leftMs: number;
 }
 
 /** The command and all processes that it has started. */
@@ -34,7 +29,10 @@ export interface Child {
   readonly pid: number;
   /** Resolves when the command itself exits. Its other processes may still be running. */
   readonly ended: Promise<ChildEnd>;
-  readonly watchdog: Pick<Watchdog, "wasBroadcast" | "end">;
+  /** Returns true if the signal that this process has just received has also reached the command. */
+  wasBroadcast(): Promise<boolean>;
+  /** Ends the shells that accompany the command. Returns true if the watchdog has stopped the command. */
+  endWatch(): Promise<boolean>;
   signal(signal: NodeJS.Signals): void;
   /** Signals only the command itself, unless it has exited. */
   signalCommand(signal: NodeJS.Signals): void;
@@ -95,7 +93,8 @@ export async function startChild(launch: Launch): Promise<Child> {
   const marker = randomBytes(12).toString("hex");
   const environment = withProcessMarker(launch.environment, marker);
   const tree = ProcessTree.create(marker, launch.hasOwnSession);
-  const watchdog = new Watchdog(ordersOf(tree, launch.termination), launch.isNested);
+  const watchdog = new Watchdog(launch.isNested);
+  watchdog.update({ ...launch.termination, tree: tree.state });
   try {
     const child = tryToSpawn({ ...launch, environment });
     if (child.pid === undefined) {
@@ -103,20 +102,21 @@ export async function startChild(launch: Launch): Promise<Child> {
       throw cannotExecute(launch.file, error);
     }
     tree.setCommand(child.pid);
-    watchdog.update(ordersOf(tree, launch.termination));
-    return childOf(child, child.pid, tree, watchdog);
+    watchdog.update({ ...launch.termination, tree: tree.state });
+    return childOf(child, child.pid, tree, watchdog, new BroadcastDetector(launch.isNested));
   } catch (error) {
     await watchdog.end();
     throw error;
   }
 }
 
-/** The deadline is rounded down, so that it changes only when the lease is renewed. */
-function ordersOf(tree: ProcessTree, { signal, graceMs, leftMs }: Termination): WatchdogOrders {
-  return { tree: tree.state, signal, graceMs, deadlineMs: Math.floor((monotonicMs() + leftMs) / 100) * 100 };
-}
-
-function childOf(child: ChildProcess, pid: number, tree: ProcessTree, watchdog: Watchdog): Child {
+function childOf(
+  child: ChildProcess,
+  pid: number,
+  tree: ProcessTree,
+  watchdog: Watchdog,
+  broadcasts: BroadcastDetector,
+): Child {
   const ended = new Promise<ChildEnd>((resolve) => {
     child.once("exit", (code, signal) => resolve({ code, signal }));
   });
@@ -124,11 +124,13 @@ function childOf(child: ChildProcess, pid: number, tree: ProcessTree, watchdog: 
   child.on("error", () => {});
   const isHidden = (): boolean =>
     child.exitCode === null && child.signalCode === null && processTable.read(pid) === undefined;
+  const members = (): readonly number[] => tree.members().map((member) => member.pid);
   let isGone = false;
   return {
     pid,
     ended,
-    watchdog,
+    wasBroadcast: () => broadcasts.wasBroadcast(members()),
+    endWatch: async () => (await Promise.all([watchdog.end(), broadcasts.end()]))[0],
     signal: (signal) => {
       tree.signal(signal);
       if (!tree.state.hasOwnSession && isHidden()) kill(pid, signal);
@@ -136,10 +138,12 @@ function childOf(child: ChildProcess, pid: number, tree: ProcessTree, watchdog: 
     signalCommand: (signal) => void child.kill(signal),
     signalBackground: (signal) => tree.signal(signal, processTable.read(process.pid)?.pgid),
     isGone: () => (isGone ||= !isHidden() && tree.isGone()),
-    members: () => tree.members().map((member) => member.pid),
+    members,
     refresh: (termination) => {
       tree.observe();
-      watchdog.update(ordersOf(tree, termination));
+      // The watchdog's STOP may arrive after a run that was only late has begun the grace period.
+      if (watchdog.hasExpired && termination.signal === undefined) tree.signal("SIGCONT");
+      watchdog.update({ ...termination, tree: tree.state });
     },
   };
 }

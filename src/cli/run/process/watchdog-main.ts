@@ -1,6 +1,6 @@
 /**
- * Terminates the command of a run that was killed. The watchdog (`watchdog.ts`) starts this program with its
- * last orders on stdin.
+ * Terminates the command of a run that is `killed` or `frozen`. The watchdog (`watchdog.ts`) starts this program
+ * with that word as its argument, and its last orders on stdin.
  */
 import { readFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -16,8 +16,11 @@ for (const name of ["HUP", "INT", "QUIT", "TERM", "USR1", "USR2"]) process.on(`S
 
 const orders = JSON.parse(readFileSync(0, "utf8")) as WatchdogOrders;
 const tree = new ProcessTree(orders.tree);
-const killAtMs = Math.min(monotonicMs() + orders.graceMs, orders.deadlineMs);
-if (orders.signal !== undefined && monotonicMs() < killAtMs) {
+const isFrozen = process.argv[2] === "frozen";
+const killAtMs = isFrozen ? orders.killAtMs : Math.min(monotonicMs() + orders.graceMs, orders.deadlineMs);
+// If a frozen run wakes within the grace period, it signals and resumes the command itself.
+if (isFrozen) tree.signal("SIGSTOP");
+else if (orders.signal !== undefined && monotonicMs() < killAtMs) {
   tree.signal(orders.signal);
   // A stopped process would not handle the signal.
   tree.signal("SIGCONT");

@@ -1,27 +1,26 @@
 /**
- * The watchdog is an idle shell beside the command, with two jobs.
- *
- * If the run is killed, as by the OOM killer, the shell's stdin closes. It then starts `watchdog-main.ts`, which
- * terminates the command before the lease ends.
- *
- * It also detects signals that are broadcast to all processes, as when systemd stops a unit or an enclosing
- * run forwards one. Nothing signals the watchdog individually, so a signal that reaches it has also reached
- * the command. Such a signal must not be forwarded, because many programs abort on a second signal.
+ * The watchdog is an idle shell beside the command, which stops the command if the run cannot. The run sends it new
+ * orders with every renewal. It acts if its stdin closes, because the run was killed, or if the orders expire,
+ * because the run is frozen. Either way, it starts `watchdog-main.ts`, which finds all of the command's processes.
  */
-import { type ChildProcess, spawn } from "node:child_process";
-import { readFileSync, statSync } from "node:fs";
 import { fileURLToPath } from "node:url";
-import { cgroupOf } from "./proc-fs.ts";
 import type { TreeState } from "./process-tree.ts";
 import { kill } from "./processes.ts";
+import { type Shell, startShell } from "./shell.ts";
 
-export interface WatchdogOrders {
-  readonly tree: TreeState;
+/** Times are on the clock of `monotonicMs`. */
+export interface Termination {
   /** Undefined if the run has already sent it. */
   readonly signal: NodeJS.Signals | undefined;
   readonly graceMs: number;
-  /** When the command must have stopped, on the clock of `monotonicMs`. */
+  /** When the run will have to signal the command, unless the lease is renewed. */
   readonly deadlineMs: number;
+  /** The latest time at which the run itself would send KILL. */
+  readonly killAtMs: number;
+}
+
+export interface WatchdogOrders extends Termination {
+  readonly tree: TreeState;
 }
 
 /** Unlike `performance.now`, this clock has the same origin in all processes. */
@@ -29,153 +28,115 @@ export function monotonicMs(): number {
   return Number(process.hrtime.bigint() / 1_000_000n);
 }
 
-/** The shell's exit code for QUIT, which bash would otherwise ignore. */
-const quitCode = 131;
+/** A run that misses its deadline by this much is frozen. The cluster waits at least 500 ms longer than the lease. */
+const toleranceMs = 150;
+const exitMsMax = 1_000;
 
 /**
- * Each line has a target for `kill`, and the orders. The target is the last resort if Node.js cannot start, as
- * when the host is out of memory.
+ * Each line has the seconds until it expires, the orders, and targets for `kill`. A target `PID:START` counts only
+ * if that PID has not been reused.
+ *
+ * dash has no `read -t`, so `next_line` races a reader against `sleep`, which the wall clock does not affect. The
+ * reader ends the timer, even if the shell has been killed. When the timer wins, the reader gets a last chance,
+ * because it may have been paused too. Without a usable `sleep`, the shell only notices that the run was killed.
+ *
+ * Node.js starts slowly on a busy host, so the shell first sends STOP. KILL would orphan children in other sessions,
+ * which would then count as detached. It is the last resort if Node.js fails, as when the host is out of memory.
  */
-const script = `trap 'exit ${quitCode}' QUIT
-while read -r line; do last=$line; done
-trap '' HUP INT QUIT TERM USR1 USR2
-echo "\${last#* }" | "$1" "$2" || kill -s KILL -- "\${last%% *}"`;
-
-/**
- * How long to wait for the shell's exit event. A broadcast signal reaches all processes within a millisecond,
- * but the exit event takes several milliseconds, or longer on a busy host.
- */
-const exitEventMsMax = 50;
-
-interface Shell {
-  readonly child: ChildProcess | undefined;
-  readonly ended: Promise<void>;
-  /** True if a signal has terminated the shell. */
-  isSignaled: boolean;
-  /** The last line that was written to the shell. */
-  line: string;
+const script = `trap '' HUP INT PIPE QUIT TERM TSTP USR1 USR2
+set -f
+node=$1 main=$2 PATH=$PATH:/usr/bin:/bin timed= seconds=
+exec 3<&0
+next_line() {
+  sleep "$seconds" >/dev/null & timer=$!
+  { read -r line <&3 || line=killed; echo "$line"; kill -s KILL $timer; } &
+  if wait $timer; then sleep 0.05; kill -s KILL $!; wait; echo frozen; fi
+  wait
 }
+send() {
+  for target in $targets; do
+    case $target in *:*)
+      read -r stat <"/proc/\${target%:*}/stat" || continue
+      case $stat in *" \${target#*:} "*) ;; *) continue ;; esac
+    esac
+    kill -"$1" "\${target%:*}"
+  done
+}
+sleep 0.0 && timed=yes
+while :; do
+  line=
+  [ "$timed" ] && [ "$seconds" ] && line=$(next_line)
+  [ "$line" ] || read -r line || line=killed
+  set -- $line
+  case $1 in end) exit ;; killed | frozen) break ;; esac
+  seconds=$1 orders=$2
+  shift 2
+  targets=$*
+done
+[ "$1" = frozen ] && { echo frozen; send STOP; }
+exec >/dev/null
+echo "$orders" | "$node" "$main" "$1" || send KILL`;
 
 export class Watchdog {
-  readonly #isDetached: boolean;
-  #shell: Shell;
-  #line = "";
-  #isEnded = false;
-  #commandStartedAtMs = Infinity;
+  readonly #isNested: boolean;
+  readonly #shellFile: string | undefined;
+  #shell: Shell | undefined;
+  /** The orders that the shell has. */
+  #sent = "";
+  /** True if the shell has found the run frozen, and stopped the command. */
+  hasExpired = false;
 
-  /**
-   * In its own session, the shell survives a KILL that is sent to the run's process group. That of a nested run
-   * stays in the enclosing run's session, so that the enclosing run keeps the locks until it has finished.
-   */
-  constructor(orders: WatchdogOrders, isNested: boolean) {
-    this.#isDetached = !isNested;
-    this.#shell = this.#spawn();
-    this.update(orders);
+  /** `shellFile` replaces /bin/sh. */
+  constructor(isNested: boolean, shellFile?: string) {
+    this.#shellFile = shellFile;
+    this.#isNested = isNested;
   }
 
+  /** Also starts the shell, or replaces one that was killed. */
   update(orders: WatchdogOrders): void {
-    const { ownGroup, command, known } = orders.tree;
-    if (command !== undefined)
-      this.#commandStartedAtMs = Math.min(this.#commandStartedAtMs, performance.now());
-    const isCommandRunning = known.length === 0 || known.some(({ pid }) => pid === command?.pid);
-    const target = ownGroup === undefined ? (isCommandRunning ? command?.pid : undefined) : -ownGroup;
-    this.#line = `${target ?? "none"} ${JSON.stringify(orders)}\n`;
-    this.#flush();
-  }
-
-  #flush(): void {
-    const shell = this.#shell;
-    const stdin = shell.child?.stdin;
+    const stdin = (this.#shell ??= this.#start())?.child.stdin;
+    const json = JSON.stringify(orders);
     // Do not queue lines for a shell that is stopped.
-    if (shell.line === this.#line || !stdin || stdin.writableLength > 0) return;
-    shell.line = this.#line;
-    stdin.write(this.#line);
+    if (json === this.#sent || !stdin || stdin.writableLength > 0) return;
+    this.#sent = json;
+    const seconds = (Math.max(0, orders.deadlineMs - monotonicMs()) + toleranceMs) / 1_000;
+    stdin.write(`${seconds.toFixed(3)} ${json} ${targetsOf(orders.tree).join(" ")}\n`);
   }
 
-  /** Returns true if the signal just received was broadcast to all processes, including `pids`. */
-  async wasBroadcast(pids: readonly number[]): Promise<boolean> {
-    // The shell starts first, so a broadcast at that moment may have missed the command.
-    if (performance.now() - this.#commandStartedAtMs < exitEventMsMax) return false;
-    const shell = this.#shell;
-    // If this process was paused, the timer may fire before the shell's exit event. `setImmediate` lets that
-    // event run first.
-    const timeout = new Promise((resolve) => setTimeout(() => setImmediate(resolve), exitEventMsMax));
-    if (shell.child?.pid !== undefined) await Promise.race([shell.ended, timeout]);
-    return (
-      !this.#isEnded && (shell.isSignaled || hasPendingSignal(shell.child?.pid)) && pids.every(sharesCgroup)
-    );
-  }
-
-  /** Resolves once the shell has exited and closed its inherited file descriptors. */
-  async end(): Promise<void> {
-    this.#isEnded = true;
-    const { child, ended } = this.#shell;
-    // Undo the initial `unref`, or this process would exit without waiting for the shell.
-    child?.ref();
-    child?.kill("SIGKILL");
-    await ended;
-  }
-
-  /** If the spawn fails, as when memory is low, the command runs without a watchdog. */
-  #spawn(): Shell {
+  #start(): Shell | undefined {
+    if (this.hasExpired) return undefined;
     const main = fileURLToPath(new URL("./watchdog-main.js", import.meta.url));
-    const { NODE_OPTIONS: _, ...env } = process.env;
-    let child: ChildProcess;
-    try {
-      const args = ["-c", script, "holdfast-watchdog", process.execPath, main];
-      child = spawn("/bin/sh", args, {
-        stdio: ["pipe", "ignore", "ignore"],
-        detached: this.#isDetached,
-        cwd: "/",
-        env,
-      });
-    } catch {
-      return { child: undefined, ended: Promise.resolve(), isSignaled: false, line: "" };
-    }
-    child.unref();
-    child.stdin?.on("error", () => {});
-    const ended = new Promise<void>((resolve) => {
-      child.on("error", () => resolve());
-      child.once("exit", (code, signal) => {
-        shell.isSignaled = signal !== null || code === quitCode;
-        // Several signals may be broadcast in quick succession, so wait before starting the next shell.
-        if (shell.isSignaled) setTimeout(() => this.#replace(), exitEventMsMax).unref();
-        resolve();
-      });
-    });
-    const shell: Shell = { child, ended, isSignaled: false, line: "" };
+    const shell = startShell(
+      script,
+      ["holdfast-watchdog", process.execPath, main],
+      this.#isNested,
+      this.#shellFile,
+    );
+    shell?.child.stdout?.on("data", () => (this.hasExpired = true));
+    void shell?.closed.then(() => (this.#shell = undefined));
+    this.#sent = "";
     return shell;
   }
 
-  #replace(): void {
-    if (this.#isEnded) return;
-    this.#shell = this.#spawn();
-    this.#flush();
+  /** Waits until the shell has reaped its timer and exited. Returns `hasExpired`. */
+  async end(): Promise<boolean> {
+    if (this.#shell !== undefined) {
+      const { child, closed } = this.#shell;
+      child.stdin?.end("end\n");
+      const timer = setTimeout(
+        () => kill(this.#isNested ? Number(child.pid) : -Number(child.pid), "SIGKILL"),
+        exitMsMax,
+      );
+      await closed;
+      clearTimeout(timer);
+    }
+    return this.hasExpired;
   }
 }
 
-/**
- * Returns true if the process has a pending signal. On a busy host, it can take a long time before the
- * process is scheduled and handles the signal.
- */
-function hasPendingSignal(pid: number | undefined): boolean {
-  try {
-    return /^(SigPnd|ShdPnd):\s*0*[1-9a-f]/m.test(readFileSync(`/proc/${pid}/status`, "latin1"));
-  } catch {
-    return false;
-  }
-}
-
-/**
- * Returns true if the given process has the same cgroup and user as the current process. A broadcast signal
- * then reaches both. Also returns true if the given process is exiting or has exited.
- */
-export function sharesCgroup(pid: number): boolean {
-  try {
-    const cgroup = cgroupOf(pid);
-    if (cgroup === undefined) return true;
-    return cgroup === cgroupOf(process.pid) && statSync(`/proc/${pid}`).uid === process.getuid?.();
-  } catch {
-    return !kill(pid, 0);
-  }
+function targetsOf({ ownGroup, command, known }: TreeState): readonly (string | number)[] {
+  const members = known.map(({ pid, startedAt }) => `${pid}:${startedAt}`);
+  if (ownGroup !== undefined) return [-ownGroup, ...members];
+  const isCommandRunning = known.length === 0 || known.some(({ pid }) => pid === command?.pid);
+  return command !== undefined && isCommandRunning ? [command.pid, ...members] : members;
 }
