@@ -170,6 +170,41 @@ describe("a release", () => {
   });
 });
 
+describe("if its stderr is blocked, a run", () => {
+  async function runBlocked(): Promise<VirtualRun> {
+    await startRun(world, "run a", { workMs: 12_000 });
+    const run = new VirtualRun(world, "run a --json", { workMs: 100, exitCode: 3 });
+    run.stderrStream.cork();
+    run.stderrStream.write("\n".repeat(100_000));
+    await world.advance(20_000);
+    expect([run.exitCode, run.commands.length, (await world.lock("a")).state]).toEqual([
+      undefined,
+      1,
+      "free",
+    ]);
+    return run;
+  }
+
+  it("releases its lock, drops only reminders, and waits for the reader", async () => {
+    const run = await runBlocked();
+
+    run.stderrStream.uncork();
+
+    expect([await world.until(run.ended), run.eventNames]).toEqual([
+      3,
+      ["acquired", "started", "exited", "released"],
+    ]);
+  });
+
+  it("stops waiting for the reader after a signal", async () => {
+    const run = await runBlocked();
+
+    run.signal("SIGTERM");
+
+    expect([await world.until(run.ended), run.stderr]).toEqual([3, ""]);
+  });
+});
+
 it.each(["", "--once monday", "--as ci"])(
   "a run with %j exits with 90 if its hold turns out to have ended",
   async (flags) => {

@@ -237,6 +237,80 @@ describe("a run under another process's hold", () => {
   });
 });
 
+describe("the watchdog", () => {
+  it("gets the lease's deadline, and then that of the grace period", async () => {
+    const run = await startRun(world, "run a --grace 1h", stubborn);
+    await world.advance(5_000);
+    const deadlineMs = Number(run.sent("keepalive").at(-1)?.atMs) + leaseMs;
+    const killAtMs = deadlineMs + 5_000;
+
+    run.machine.isPartitioned = true;
+    await world.advance(500);
+    expect(run.command.termination).toMatchObject({ signal: "SIGTERM", deadlineMs, killAtMs });
+    await world.waitFor(() => run.event("lost"));
+
+    expect(run.command.termination).toMatchObject({ signal: undefined, deadlineMs: killAtMs, killAtMs });
+  });
+
+  it.each([5_000, 120_000, -120_000])(
+    "keeps its deadline if the wall clock jumps by %d ms",
+    async (jumpMs) => {
+      const run = await startRun(world, "run a");
+      await world.advance(100);
+      const { termination } = run.command;
+
+      run.machine.isPartitioned = true;
+      run.machine.wallAheadMs = jumpMs;
+      await world.advance(3_000);
+
+      expect(run.command.termination).toEqual(termination);
+    },
+  );
+
+  it.each([
+    ["--as ci --ttl 15s", 20_000, 90],
+    ["--max-hold 5s", 6_000, 91],
+    ["", 0, 90],
+  ])(
+    "makes a run with %j that was frozen for %d ms exit with %d, and record nothing",
+    async (flags, frozenMs, exitCode) => {
+      const run = await startRun(world, `run a --once monday ${flags}`);
+      run.machine.pause();
+      run.command.exit();
+      run.command.endWatch = async () => true;
+      await world.advance(frozenMs);
+
+      run.machine.resume();
+
+      expect([await world.until(run.ended), run.sent("note")]).toEqual([exitCode, []]);
+    },
+  );
+});
+
+describe("the hand-back", () => {
+  it("ends with a run that has stalled past --max-hold", async () => {
+    const run = await startRun(world, "run a --max-hold 5s --ttl 2m --lock-delay 0");
+    run.machine.pause();
+    await world.advance(6_000);
+
+    run.machine.resume();
+
+    expect([await world.until(run.ended), (await world.lock("a")).state]).toEqual([91, "free"]);
+  });
+
+  it("of a detached nested run's lock does not end with the enclosing run", async () => {
+    const outer = await startRun(world, "run a");
+    const inner = outer.command.detach("run b --lock-delay 0", stubborn);
+    await world.advance(500);
+
+    await world.revoke("a");
+    await world.revoke("b");
+    const next = await runToEnd(world, "run b");
+
+    expect(next.command.span.startMs).toBeGreaterThanOrEqual(inner.command.span.endMs);
+  });
+});
+
 describe("a healthy run", () => {
   it("retries a keepalive after an error that does not end the session", async () => {
     const faults = failing("keepalive", { status: 500, body: { code: "internal" } }, 3);

@@ -61,7 +61,7 @@ export async function finish(
   const wasHeld = (watch?.status ?? session.statusOf(hold.claimId)).kind === "held";
   const last =
     cause?.kind === "lost"
-      ? await acknowledgeLoss(ending, cause, facts)
+      ? await endLostHold(ending, cause, facts)
       : await endHold(ending, await recordIfDone(ending, facts), wasHeld);
   return { exitCode: outcomeOf(last).exitCode, isLost: last.cause === "lost" || last.cause === "revoked" };
 }
@@ -83,8 +83,17 @@ function reportOf(facts: AttemptFacts): JobReport {
   return { outcome, cause, exitCode: facts.commandCode };
 }
 
-/** The acknowledgment lets the next client acquire the lock (Guarantees §4). */
-async function acknowledgeLoss(
+/** The acknowledgment ends the hand-back, which closing the session does not (Guarantees §4). */
+async function acknowledgeAndClose({ client, session, hold }: Ending): Promise<void> {
+  if (hold.policy.closesSession) {
+    // A renewal acknowledges only what an earlier one has reported.
+    const isReported = session.lease().ended.some(({ claimId }) => claimId === hold.claimId);
+    if (isReported || (await session.verify(acknowledgeMsMax))) await session.verify(acknowledgeMsMax);
+  }
+  await closeUnlessBorrowed(client, session, hold.policy);
+}
+
+async function endLostHold(
   ending: Ending,
   { over, isOwnLease }: EndCause & { readonly kind: "lost" },
   facts: AttemptFacts,
@@ -94,8 +103,7 @@ async function acknowledgeLoss(
   const report = (): Promise<void> => monitoring.maybeSend(reportOf(facts), acknowledgeMsMax);
   if (over.kind !== "lapsed" || !isOwnLease) {
     if (!isOwnLease) await report();
-    if (hold.policy.closesSession) await session.verify(acknowledgeMsMax);
-    await closeUnlessBorrowed(ending.client, session, hold.policy);
+    await acknowledgeAndClose(ending);
   } else if (hold.policy.releasedBy === "caller") {
     void session.releaseInTheEnd(hold.claimId, monitoring.complete(reportOf(facts)));
     ending.cleanup.add(session);
@@ -133,7 +141,7 @@ async function endHold(ending: Ending, facts: AttemptFacts, wasHeld: boolean): P
   const { hold, session } = ending;
   const { releasedBy } = hold.policy;
   if (facts.wasUnprotected) {
-    if (releasedBy === "caller") await closeUnlessBorrowed(ending.client, session, hold.policy);
+    if (releasedBy === "caller") await acknowledgeAndClose(ending);
     return facts;
   }
   if (releasedBy === "caller") return release(ending, facts, wasHeld);
@@ -170,9 +178,11 @@ async function release(ending: Ending, facts: AttemptFacts, wasHeld: boolean): P
     report.warn("unreleased", text, { lock: name, leftMs: Math.floor(released.leftMs) });
     return facts;
   }
-  await closeUnlessBorrowed(client, session, hold.policy);
-  if (released.kind === "lost")
+  if (released.kind === "lost") {
+    await acknowledgeAndClose(ending);
     return cause === undefined ? reportUnprotected(ending, facts, released.detail) : facts;
+  }
+  await closeUnlessBorrowed(client, session, hold.policy);
   report.info("released", `released ${name}`, { lock: name });
   return facts;
 }
