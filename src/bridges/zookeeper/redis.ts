@@ -5,7 +5,7 @@
 import { connect, isIP, type Socket } from "node:net";
 import { connect as connectSecurely } from "node:tls";
 import type { Requests } from "../../clients/typescript/routing/index.ts";
-import { caFor, lookup, tokenFor } from "../../clients/typescript/transport/index.ts";
+import { caFor, lookup, reloadCa, reloadToken, tokenFor } from "../../clients/typescript/transport/index.ts";
 
 export interface RedisReply {
   readonly isError: boolean;
@@ -34,6 +34,7 @@ export class RedisClient {
 
   /** Rejects if the connection fails, in which case the command may or may not have run. */
   async call(words: readonly string[]): Promise<RedisReply> {
+    await Promise.all([reloadCa(undefined), reloadToken(undefined)]);
     if (this.#preferred !== this.#nodes.origin) this.close();
     const socket = this.#socket ?? this.#connect();
     const token = this.#nodes.isAnonymous ? undefined : tokenFor(undefined);

@@ -5,6 +5,7 @@
  */
 import type { MessagePort } from "node:worker_threads";
 import { createRequests, learnEveryMs, type Requests } from "../routing/requests.ts";
+import { credentialFiles } from "../transport/credential-files.ts";
 import { fallbackOf } from "../transport/credentials.ts";
 import type { ClockSample } from "../transport/elapsed.ts";
 import { createElapsedClock, type ElapsedClock } from "../transport/elapsed-clock.ts";
@@ -113,6 +114,8 @@ function renew(thread: ThreadState, task: RenewalTask): void {
   const { port, sessionId, maxStallMs } = task;
   const pending = [...pendingMessages<Renewal | LeaseSnapshot>(port)];
   const start = pending.findLast((message) => "lease" in message) ?? task;
+  for (const [file, content] of task.credentialFiles)
+    if (!credentialFiles.has(file)) credentialFiles.set(file, content);
   const requests = requestsTo(thread, task);
   const send = renewalOver(requests, sessionId);
   const ended = new AbortController();

@@ -4,7 +4,7 @@
  * the environment. Files are reloaded when they change, because a process may outlive its certificates and
  * tokens.
  */
-import { readFileSync, statSync } from "node:fs";
+import { contentOf, reloadFile } from "./credential-files.ts";
 import type { ClientHttpResponse } from "./http-types.ts";
 import { TokenFallback } from "./token-fallback.ts";
 
@@ -23,43 +23,14 @@ export interface TokenSource {
   maybeRefresh(): void;
 }
 
-interface Content {
-  readonly mtimeMs: number;
-  readonly text: string;
+/** Makes `caFor(given)` return the file's current contents. Never rejects. */
+export function reloadCa(given: string | undefined): Promise<void> {
+  return reloadFile(given ?? process.env["HOLDFAST_CA"] ?? "", validateCa);
 }
 
-/** The last valid contents that were read from each file. */
-const files = new Map<string, Content>();
-
-/**
- * Reads a file and checks it with `validate`. On failure, falls back to the last valid contents: the file may
- * be empty or missing during a replacement. If the file has never been valid, throws an Error that includes
- * the path.
- */
-function contentOf(file: string, source: string, validate: (text: string) => string | undefined): string {
-  const known = files.get(file);
-  try {
-    const { mtimeMs } = statSync(file);
-    if (known?.mtimeMs === mtimeMs) return known.text;
-    const text = decode(readFileSync(file));
-    const problem = validate(text);
-    if (problem !== undefined) throw new Error(`${source} points to ${file}, which ${problem}`);
-    files.set(file, { mtimeMs, text });
-    return text;
-  } catch (error) {
-    if (known !== undefined) return known.text;
-    const { code, message } = error as NodeJS.ErrnoException;
-    throw code === undefined
-      ? error
-      : new Error(`${source} points to ${file}, which cannot be read: ${message}`, { cause: error });
-  }
-}
-
-/** Decodes UTF-8, or UTF-16 with a byte order mark, and normalizes the line ends. */
-function decode(bytes: Buffer): string {
-  const mark = bytes.toString("hex", 0, 2);
-  const encoding = mark === "fffe" ? "utf-16le" : mark === "feff" ? "utf-16be" : "utf-8";
-  return new TextDecoder(encoding).decode(bytes).replace(/\r\n?/g, "\n");
+/** Makes `tokenFor(given)` return the file's current contents. Never rejects. */
+export async function reloadToken(given: string | TokenSource | undefined): Promise<void> {
+  if (!given) await reloadFile(process.env["HOLDFAST_TOKEN_FILE"] ?? "", validateToken);
 }
 
 /**
@@ -68,9 +39,11 @@ function decode(bytes: Buffer): string {
  */
 function loadCa(given: string, source: string): string {
   if (given.includes(marker)) return given;
-  return contentOf(given, source, (text) =>
-    text.includes(marker) ? undefined : "contains no PEM certificate: use the cluster's ca.crt",
-  );
+  return contentOf(given, source, validateCa);
+}
+
+function validateCa(text: string): string | undefined {
+  return text.includes(marker) ? undefined : "contains no PEM certificate: use the cluster's ca.crt";
 }
 
 /**

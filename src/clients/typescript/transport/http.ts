@@ -4,7 +4,14 @@
  * with 0.03 s for this module.
  */
 import type { ClientRequest, IncomingMessage } from "node:http";
-import { caFor, recordTokenResult, type TokenSource, tokenFor } from "./credentials.ts";
+import {
+  caFor,
+  recordTokenResult,
+  reloadCa,
+  reloadToken,
+  type TokenSource,
+  tokenFor,
+} from "./credentials.ts";
 import type { Handshake } from "./handshakes.ts";
 import type { ClientHttpRequest, ClientHttpResponse, HttpFailure } from "./http-types.ts";
 import { closeIdleConnections, idleConnections, plainPool, securedPool } from "./pools.ts";
@@ -36,6 +43,7 @@ export async function open(
   }: OpenOptions = {},
 ): Promise<IncomingMessage> {
   const isSecure = url.startsWith("https:");
+  await Promise.all([isSecure && reloadCa(ca), reloadToken(given)]);
   const pool = isSecure ? await securedPool(url, caFor(ca)) : plainPool(url);
   signal?.throwIfAborted();
   const token = isAnonymous === true ? undefined : tokenFor(given);
@@ -116,6 +124,7 @@ export async function exchange(
     ending.end = () => controller.abort();
     signal = controller.signal;
   }
+  await reloadToken(given);
   const token = isAnonymous === true ? undefined : tokenFor(given);
   const response = await readResponse(await open(url, { ...options, signal, token: token ?? given }));
   return recordTokenResult(given, token, response);

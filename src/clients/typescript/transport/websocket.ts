@@ -4,7 +4,7 @@ import type { Socket } from "node:net";
 import type { RawData, WebSocket } from "ws";
 import { clusterHeader, frameProtocol, movedCode, passOnHeader, queuedStatus } from "../../../api/frames.ts";
 import { classify, needsToken } from "./classify.ts";
-import { caFor, recordTokenResult, tokenFor } from "./credentials.ts";
+import { caFor, recordTokenResult, reloadCa, reloadToken, tokenFor } from "./credentials.ts";
 import { handshakesWith } from "./handshakes.ts";
 import type { ClientHost } from "./host.ts";
 import { monotonicMs } from "./host-clock.ts";
@@ -140,10 +140,11 @@ export class Connection {
    * Returns true if the request had no effect, and could succeed on a new connection: with the current token,
    * or with a follower that is asked to proxy.
    */
-  hasOutdatedHandshake({ headers }: ClientHttpRequest, response: ClientHttpResponse): boolean {
+  async hasOutdatedHandshake({ headers }: ClientHttpRequest, response: ClientHttpResponse): Promise<boolean> {
     const result = classify(this.origin, response);
     if (result.kind === "redirect") return !this.#parts.passOn && headers?.[passOnHeader] !== undefined;
     const isRejected = result.kind === "response" ? needsToken(result) : isUnverified(response);
+    if (isRejected) await reloadToken(this.#trust.token);
     return isRejected && this.#hasOldToken();
   }
 
@@ -188,6 +189,7 @@ export class Connection {
 
   async #connect(): Promise<void> {
     const { WebSocket: Client } = await import("ws");
+    await Promise.all([reloadCa(this.#trust.ca), reloadToken(this.#trust.token)]);
     if (this.#hasEnded) return;
     const url = `${this.origin.replace(/^http/, "ws")}/v1/connect`;
     const isSecure = this.origin.startsWith("https:");
@@ -280,7 +282,7 @@ export class Connection {
       [...this.#pending.values()].some(({ request }) => request.leaseLeftMs !== undefined);
     if (this.#isSilent && !isLate && !isAwaited()) return this.end();
     if (this.#pending.size === 0) return;
-    if (this.#waitsWithOldToken()) return this.retire();
+    void reloadToken(this.#trust.token).then(() => this.#waitsWithOldToken() && this.retire());
     this.#isSilent = true;
     this.#webSocket?.ping();
   }
