@@ -56,6 +56,7 @@ export const logEvents = {
     "The history could not be read or written. Locking is unaffected. Logged at most once a minute.",
 
   late: "The process stalled because of garbage collection (`gc`), CPU-bound work (`cpu`), or an overloaded or paused host (`not-run`).",
+  "log-dropped": "Log lines were dropped because stderr was not read. `leftOut` counts them.",
   "slow-disk": "An fsync took longer than half an election timeout.",
 
   "session-expired": "A session expired while it had claims.",

@@ -10,6 +10,7 @@ import type { CliFailure } from "./exit-codes.ts";
 import { withPriority } from "./journal.ts";
 import type { OutputFormat } from "./output.ts";
 import { jsonOf } from "./output.ts";
+import { withBacklogLimit } from "./service-log.ts";
 
 type Fields = Readonly<Record<string, unknown>>;
 
@@ -19,11 +20,24 @@ type Fields = Readonly<Record<string, unknown>>;
  */
 const charactersMax: Readonly<Record<LogLevel, number>> = { info: 1_500, warn: 1_500, error: 10_000 };
 
-export function createServerLog(
-  format: OutputFormat,
-  node: string,
-  write: (line: string) => void = (line) => void process.stderr.write(line),
-): Logger {
+/** Fits a burst that even a prompt reader falls behind on, such as the expiry of 10,000 sessions. */
+const backlogCharactersMax = 4 * 1024 * 1024;
+
+/**
+ * Node.js buffers the writes to a full pipe, and other writes block. They are not queued, because a node that
+ * fails must exit at once, with its last lines written. The other members treat a blocked node as paused.
+ */
+export function createStderrLog(format: OutputFormat, node: string): Logger {
+  const write = withBacklogLimit(
+    (line) => void process.stderr.write(line),
+    () => process.stderr.writableLength > backlogCharactersMax,
+    (leftOut) => log("warn", "log-dropped", { leftOut }),
+  );
+  const log = createServerLog(format, node, write);
+  return log;
+}
+
+export function createServerLog(format: OutputFormat, node: string, write: (line: string) => void): Logger {
   return (level, event, rawFields) => {
     const time = new Date().toISOString();
     const fields = Object.fromEntries(

@@ -12,6 +12,7 @@ import type { Online } from "../declare.ts";
 import { CliError, exitCodes, usageError } from "../exit-codes.ts";
 import { connect, withOutageAdvice } from "../http-client.ts";
 import type { Output } from "../output.ts";
+import { createServiceLog, withQueuedStderr } from "../service-log.ts";
 import { type StopReason, watchForStop } from "../signals.ts";
 
 interface ListenAddress {
@@ -45,12 +46,12 @@ export async function zookeeper({
     timeoutMs: client.timeoutMs,
     usesFullTimeout: options.hasExplicitTimeout === true,
     signal,
-    log: (text) => output.note("bridge", text),
+    log: createServiceLog(output, "bridge"),
   }).catch((error: unknown) => Promise.reject(startFailure(error)));
   const bound = await listen(bridge.server, address);
   const stopMonitor = await maybeStartMonitor(bridge, monitor, output);
   output.line({ event: "listening", address: bound }, `clients of ZooKeeper can connect to ${bound}`);
-  return untilStopped(signal).finally(stopMonitor);
+  return withQueuedStderr(() => untilStopped(signal).finally(stopMonitor));
 }
 
 export async function opentofu({
@@ -67,7 +68,7 @@ export async function opentofu({
   const { plain: requests, timeoutMs } = connect(options);
   const { createOpenTofuBridge } = await import("../../bridges/opentofu/bridge.ts");
   const { signal } = watchForStop();
-  const log = (text: string): void => output.note("bridge", text);
+  const log = createServiceLog(output, "bridge");
   const bridge = createOpenTofuBridge({ directory, requests, timeoutMs, log });
   const bound = await listen(bridge.server, { host: "127.0.0.1", port: options.port });
   const stopMonitor = await maybeStartMonitor(bridge, monitor, output);
@@ -75,10 +76,12 @@ export async function opentofu({
     { event: "listening", address: bound },
     `serving state files from ${directory} at http://${bound}`,
   );
-  const exitCode = await untilStopped(signal).finally(stopMonitor);
-  // Lets writes in flight finish.
-  await once(bridge.server.close(), "close");
-  return exitCode;
+  return withQueuedStderr(async () => {
+    const exitCode = await untilStopped(signal).finally(stopMonitor);
+    // Lets writes in flight finish.
+    await once(bridge.server.close(), "close");
+    return exitCode;
+  });
 }
 
 function parseMonitorAddress({ monitor }: MonitorOption): ListenAddress | undefined {

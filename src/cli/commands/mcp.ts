@@ -15,7 +15,9 @@ import { Agents } from "../mcp/agents.ts";
 import { formatLostLocks } from "../mcp/messages.ts";
 import { McpServer } from "../mcp/server.ts";
 import { type McpCommandOptions, resolverOf } from "../mcp-options.ts";
+import { createServiceLog, withQueuedStderr } from "../service-log.ts";
 import { type StopReason, watchForStop } from "../signals.ts";
+import { queueWrites } from "../stderr-queue.ts";
 import { version } from "../version.ts";
 
 /**
@@ -30,11 +32,18 @@ const drainTimeoutMs = 10_000;
 const closeTimeoutMs = 3_000;
 const parentPollMs = 500;
 
-export async function mcp({ options, output }: Online<McpCommandOptions>): Promise<number> {
+export function mcp(invocation: Online<McpCommandOptions>): Promise<number> {
+  // The executable flushes stdout before it exits.
+  queueWrites(process.stdout);
+  return withQueuedStderr(() => serve(invocation));
+}
+
+async function serve({ options, output }: Online<McpCommandOptions>): Promise<number> {
   const resolver = resolverOf(options);
   // This client only reads. An agent should learn of an outage within seconds, not wait it out.
   const client = connect(options, undefined, { refusedRounds: defaultRefusedRounds });
   const stop = watchForStop();
+  const logLoss = createServiceLog(output, "lost");
   let agents: Agents | undefined;
   const start = (clientName: string): Agents => {
     const {
@@ -58,7 +67,7 @@ export async function mcp({ options, output }: Online<McpCommandOptions>): Promi
         mustSucceed<View>(await client.request({ method: "GET", path })).body,
       explain,
       lost: (losses) => {
-        output.note("lost", formatLostLocks(losses));
+        logLoss(formatLostLocks(losses));
         server.notifyLoss(losses);
       },
       ...(maxHold === undefined ? {} : { maxHoldMs: maxHold }),

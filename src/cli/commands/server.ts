@@ -19,7 +19,7 @@ import { asFailure, CliError, exitCodes } from "../exit-codes.ts";
 import { dataPathOf, nodeUnitFile, nodeUnitOf, unitPathOf } from "../install/layout.ts";
 import type { ConfigOptions } from "../options.ts";
 import { aligned, type Output } from "../output.ts";
-import { createServerLog } from "../server-log.ts";
+import { createStderrLog } from "../server-log.ts";
 import { version } from "../version.ts";
 
 export interface NodeCommandOptions extends ConfigOptions {
@@ -112,7 +112,7 @@ type StopCause =
 
 export async function server({ options, output }: Invocation<NodeCommandOptions>): Promise<void> {
   limitYoungGeneration();
-  const log = createServerLog(output.format, options.id);
+  const log = createStderrLog(output.format, options.id);
   const warnings: Pick<Output, "note"> =
     output.format === "text" ? output : { note: (_, text) => log("warn", "warning", { text }) };
   const config = loadNodeConfig(options, warnings);
