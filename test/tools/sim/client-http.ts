@@ -162,7 +162,7 @@ export function post(target: string, body: object): HttpRequestSent {
   return { method: "POST", target, headers: {}, body };
 }
 
-function sessionOf({ target, headers, body }: HttpRequestSent): string | undefined {
+export function sessionOf({ target, headers, body }: HttpRequestSent): string | undefined {
   const given = (body ?? {}) as { sessionId?: string; operations?: readonly { sessionId?: string }[] };
   const [, named] = /^\/v1\/sessions\/([^/:]+)/.exec(target) ?? [];
   return headers["holdfast-session"] ?? given.sessionId ?? given.operations?.[0]?.sessionId ?? named;

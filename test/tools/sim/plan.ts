@@ -228,7 +228,7 @@ export function planOf(seed: number): Plan {
     hasTokens,
     // A seed never has both library clients and job runners. Both run the library, which is expensive to
     // simulate.
-    programs: hasTokens || jobRunners > 0 ? 0 : libraryClientsOf(seed, basis.clients),
+    programs: jobRunners > 0 ? 0 : libraryClientsOf(seed, basis.clients),
     pipelines: hasTokens ? 0 : createPrng(seed, "pipelines").pick([0, 0, 2, 3]),
     jobRunners,
     redis: isUpgraded || hasTokens ? 0 : redisOf(seed),

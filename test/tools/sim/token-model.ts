@@ -41,6 +41,7 @@ export class TokenModel {
   readonly #recorder: Recorder;
   readonly #current = new Map<string, SimToken>();
   readonly #permissions = new Map<string, Permissions>();
+  readonly #createdAt = new Map<string | undefined, string>();
   /** The revision in the response to the latest update. */
   revision = 0;
 
@@ -51,6 +52,11 @@ export class TokenModel {
   /** Returns the client's current token. */
   of(client: string): SimToken | undefined {
     return this.#current.get(client);
+  }
+
+  /** True if two secrets of one client belong to the same token, and so to the same sessions. */
+  isSameToken(a: string | undefined, b: string | undefined): boolean {
+    return this.#createdAt.get(a) === this.#createdAt.get(b);
   }
 
   /** Marks the client's permissions as unknown because an update has started. */
@@ -64,7 +70,10 @@ export class TokenModel {
     // A replaced secret never becomes valid again.
     if (before?.secret !== token?.secret) this.#note(before?.secret, []);
     if (token === undefined) this.#current.delete(client);
-    else this.#current.set(client, token);
+    else {
+      this.#current.set(client, token);
+      this.#createdAt.set(token.secret, token.createdAt);
+    }
     this.#note(token?.secret, grants);
   }
 
@@ -85,16 +94,19 @@ export class TokenModel {
     applied: number,
   ): (response: SimHttpResponse) => SimHttpResponse {
     const before = this.#permissionsOf(secret);
+    const isOutdated = applied < before.revision;
+    // Each member serves the cluster status itself, with the tokens that it has applied.
+    const usesOldGrants = isOutdated && sent.target.split("?")[0] === "/v1/cluster";
     return (response) => {
       const isRejected = isAuthFailure(sent, response);
       const now = this.#permissionsOf(secret);
       const isAllowed =
-        now.grants === undefined || now.changes !== before.changes
+        now.grants === undefined || now.changes !== before.changes || usesOldGrants
           ? undefined
           : isPermitted(now.grants, sent);
       if (isAllowed === true && isRejected)
         throw new Violation("rights-are-kept", `${sent.target}: ${JSON.stringify(response.body)}`);
-      if (isAllowed === false && !isRejected && isDecided(sent, response, applied < before.revision))
+      if (isAllowed === false && !isRejected && isDecided(sent, response, isOutdated))
         throw new Violation("no-rights-no-answer", `${sent.target}: ${JSON.stringify(response.body)}`);
       if (!isRejected) return response;
       this.#recorder.count(

@@ -227,6 +227,7 @@ export const rareEvents: readonly string[] = [
   "freed under load",
   "renewed under load",
   "hung disk step-down",
+  "library kept its session with a new secret",
   "members undone",
   "outcome already-held",
   "outcome already-waiting",
