@@ -6,6 +6,7 @@ import type { Session } from "../../../src/core/locks/records.ts";
 import { imageOf } from "../../../src/core/locks/snapshot/image.ts";
 import { ImageReader } from "../../../src/core/locks/snapshot/image-reader.ts";
 import { revokesOf } from "../../../src/server/frontend/handlers/render/views.ts";
+import { scaled } from "../../support/scale.ts";
 import { Bench } from "./bench.ts";
 
 /**
@@ -39,11 +40,12 @@ it("a renewal does not read the revoked holds of other sessions", () => {
 });
 
 it("a keepalive response lists every pending revocation, and its size stays bounded even if the reasons are long", () => {
-  const b = revoked(5_000, "x".repeat(1_000));
+  const holds = scaled(5_000, 1_600);
+  const b = revoked(holds, "x".repeat(1_000));
 
   const revokes = revokesOf(b.session("s"), { state: b.state, clusterTimeMs: 0, revision: 1 });
 
-  expect(new Set(revokes.map(({ claimId }) => claimId)).size).toBe(5_000);
+  expect(new Set(revokes.map(({ claimId }) => claimId)).size).toBe(holds);
   expect(revokes[0]?.reason).toHaveLength(1_000);
   expect(JSON.stringify(revokes).length).toBeLessThan(1_500_000);
 });

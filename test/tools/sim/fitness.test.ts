@@ -1,5 +1,6 @@
 /** Whole clusters in which the leader, or every member, is unfit. */
 import { describe, expect, it } from "vitest";
+import { shareOf } from "../../support/scale.ts";
 import type { SimMember } from "./member.ts";
 import { Scene } from "./scene.ts";
 import { stallInBursts } from "./sickness.ts";
@@ -26,7 +27,7 @@ function blockDials({ world }: Scene, victim: SimMember): void {
 
 const problemsOf = ({ driver }: SimMember) => driver?.status().problems;
 
-describe.each([1, 2, 3])("fitness to lead (seed %i)", (seed) => {
+describe.each(shareOf([1, 2, 3]))("fitness to lead (seed %i)", (seed) => {
   it.each(["slow", "bursty"])("a cluster whose disks are all %s serves and keeps its leader", (kind) => {
     const scene = new Scene({}, seed);
     for (const [i, member] of scene.world.members.entries())
