@@ -11,5 +11,11 @@ it("a bridge logs 50 lines in 10 s, counts the rest, and then logs again", () =>
   vi.advanceTimersByTime(10_000);
   log("later");
 
-  expect(lines.slice(49)).toEqual(["line 50", "950 more messages were suppressed in 10 s", "later"]);
+  expect(lines.slice(49)).toMatchInlineSnapshot(`
+    [
+      "line 50",
+      "950 more messages were suppressed in 10 s",
+      "later",
+    ]
+  `);
 });

@@ -94,5 +94,8 @@ test("`completion` rejects an unknown shell and lists the supported ones", async
   const result = await run(["completion", "csh"]);
 
   expect(result).toMatchObject({ code: 64, stdout: "" });
-  expect(result.stderr).toMatch(/unsupported shell csh: expected one of bash, zsh, fish/);
+  expect(result.stderr).toMatchInlineSnapshot(`
+    "holdfast: unsupported shell csh: expected one of bash, zsh, fish
+    "
+  `);
 });

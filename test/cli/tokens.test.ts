@@ -105,9 +105,11 @@ it("token set warns that a role without a name pattern applies to all names", as
   const set = (...grants: readonly string[]) =>
     run(["token", "set", "ci", ...grants, "--endpoint", node.origin]);
 
-  expect((await set("acquire")).stderr).toMatch(
-    /^role acquire was granted for all names: use acquire:billing\//,
-  );
+  expect((await set("acquire")).stderr).toMatchInlineSnapshot(`
+    "role acquire was granted for all names: use acquire:billing/ to limit it to a prefix
+    Token ci grants: read *. The secret is unchanged; rotate it with --new-secret.
+    "
+  `);
   expect((await set("acquire:ci/", "read:*")).stderr).not.toMatch(/granted for all/);
 });
 

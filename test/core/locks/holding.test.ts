@@ -456,13 +456,21 @@ describe("cluster settings", () => {
           ["defaultTtlMs", 86_400_001],
         ],
       }),
-    ).toEqual({
-      kind: "settings-refused",
-      faults: [
-        { name: "defaultTtlMs", what: "must be from 1 to 86400000, got 86400001" },
-        { name: "defaultTtlMs", what: "must not exceed ttlMsMax (86400000), got 86400001" },
-      ],
-    });
+    ).toMatchInlineSnapshot(`
+      {
+        "faults": [
+          {
+            "name": "defaultTtlMs",
+            "what": "must be from 1 to 86400000, got 86400001",
+          },
+          {
+            "name": "defaultTtlMs",
+            "what": "must not exceed ttlMsMax (86400000), got 86400001",
+          },
+        ],
+        "kind": "settings-refused",
+      }
+    `);
     expect(b.state.settings?.lockDelayMs).toBe(5_000);
     expect(b.do({ kind: "set-settings", changes: [["lockDelayMs", 60_000]] })).toMatchObject({
       kind: "settings",

@@ -264,7 +264,9 @@ describe("cluster time", () => {
 
     expect(() =>
       apply(bench.state, { index: bench.state.revision + 1, time: 9, command: undefined }),
-    ).toThrow(/cluster time must not decrease/);
+    ).toThrowErrorMatchingInlineSnapshot(
+      `[InvariantError: cluster time must not decrease {"time":9,"now":10}]`,
+    );
     expect(() =>
       apply(bench.state, { index: bench.state.revision + 2, time: 10, command: undefined }),
     ).toThrow(/in order/);

@@ -95,7 +95,9 @@ describe("a quorum", () => {
 it("a configuration accepts the maximum cluster size and rejects anything larger", () => {
   const named = (count: number): readonly string[] => Array.from({ length: count }, (_, i) => `n${i}@1`);
   expect(createConfiguration(named(membersMax)).voters.length).toBe(membersMax);
-  expect(() => createConfiguration(named(membersMax + 1))).toThrow("a configuration must be valid");
+  expect(() => createConfiguration(named(membersMax + 1))).toThrowErrorMatchingInlineSnapshot(
+    `[InvariantError: a configuration must be valid {"error":"too many voters: 16"}]`,
+  );
 });
 
 describe("member roles", () => {

@@ -69,9 +69,14 @@ describe("cluster certificates", () => {
       ["n3", "new"],
     ]);
     expect(why(renewCertificates(folder, [n2], { now: inDays(200) }))).toEqual([]);
-    expect(why(renewCertificates(folder, [n2], { now: inDays(280) }))).toEqual([
-      ["n2", "less than a third of its lifetime remains"],
-    ]);
+    expect(why(renewCertificates(folder, [n2], { now: inDays(280) }))).toMatchInlineSnapshot(`
+      [
+        [
+          "n2",
+          "less than a third of its lifetime remains",
+        ],
+      ]
+    `);
     expect(why(renewCertificates(folder, [n2], { now, isForced: true }))).toEqual([["n2", "requested"]]);
   });
 

@@ -174,9 +174,11 @@ describe("a valid cluster file", () => {
     const { warnings } = parse(`${two}security: { open: true }\n`);
 
     expect(warnings).toHaveLength(2);
-    expect(warnings[0]).toMatch(/a\.example:1, a\.example:2 can be reached without encryption/);
-    expect(warnings[1]).toMatch(
-      /a 2-member cluster tolerates no more failures \(0\) than a 1-member cluster: use an odd number of members/,
+    expect(warnings[0]).toMatchInlineSnapshot(
+      `"security.open is true: a.example:1, a.example:2 can be reached without encryption or without a token"`,
+    );
+    expect(warnings[1]).toMatchInlineSnapshot(
+      `"a 2-member cluster tolerates no more failures (0) than a 1-member cluster: use an odd number of members"`,
     );
   });
 });
@@ -502,8 +504,8 @@ describe("config overrides from the environment and flags", () => {
   test("attribute a cross-key constraint violation to the variable that caused it", () => {
     const [problem] = problemsOf(base, { environment: { HOLDFAST_TIMING_HEARTBEAT_MS: "500" } });
 
-    expect(problem).toMatch(
-      /^environment HOLDFAST_TIMING_HEARTBEAT_MS: timing\.electionTimeoutMs must be more than/,
+    expect(problem).toMatchInlineSnapshot(
+      `"environment HOLDFAST_TIMING_HEARTBEAT_MS: timing.electionTimeoutMs must be more than twice heartbeatMs (500), got 750: use 1050 or more, so that two lost heartbeats do not trigger an election"`,
     );
   });
 
@@ -516,9 +518,11 @@ describe("config overrides from the environment and flags", () => {
 
     const { warnings } = parse(base, { environment });
 
-    expect(warnings).toEqual([
-      "HOLDFAST_TIMING_TIK_MS is unknown and has no effect: did you mean HOLDFAST_TIMING_TICK_MS?",
-    ]);
+    expect(warnings).toMatchInlineSnapshot(`
+      [
+        "HOLDFAST_TIMING_TIK_MS is unknown and has no effect: did you mean HOLDFAST_TIMING_TICK_MS?",
+      ]
+    `);
   });
 
   test("can supply a cluster name that the file omits", () => {

@@ -44,7 +44,9 @@ it.each<readonly [string, readonly object[], RegExp]>([
 });
 
 it("issuers without access control are rejected", () => {
-  expect(() => parse({ issuers: [issuer] })).toThrow(/no effect without access control/);
+  expect(() => parse({ issuers: [issuer] })).toThrowErrorMatchingInlineSnapshot(
+    `[ConfigError: /etc/holdfast/cluster.yaml:1:125: security.issuers[0].url has no effect without access control: set security.tls]`,
+  );
 });
 
 it.each([

@@ -225,7 +225,11 @@ describe("a gap", () => {
 
     expect(idsOf(found)).toEqual([after, before]);
     expect(found.gaps).toMatchObject([{ reason: "write-error", afterRevision: 6, throughRevision: 8 }]);
-    expect(folder.errors).toEqual(["cannot write the history: no space left on device"]);
+    expect(folder.errors).toMatchInlineSnapshot(`
+      [
+        "cannot write the history: no space left on device",
+      ]
+    `);
   });
 
   it("counts as damage if all files are missing at startup", () => {

@@ -93,9 +93,12 @@ describe("a node's disk", () => {
     fixture.pass(1_000);
 
     expect(fixture.node.status().problems).toEqual(["disk-stalled"]);
-    expect(unreadyReasons(optionsFor(fixture.node), false)).toContain(
-      "this node has a disk write that does not complete",
-    );
+    expect(unreadyReasons(optionsFor(fixture.node), false)).toMatchInlineSnapshot(`
+      [
+        "no leader is known",
+        "this node has a disk write that does not complete",
+      ]
+    `);
   });
 
   it("is slow until its writes have been fast for a while, but the node stays ready", () => {
@@ -147,9 +150,11 @@ it("a restarted follower is not ready on a commit index of an earlier term", () 
 
   follow(fixture, 500, { term: 2, leaderCommit: entries.length });
 
-  expect(unreadyReasons(optionsFor(fixture.node), false)).toEqual([
-    "this node has not caught up with the leader yet",
-  ]);
+  expect(unreadyReasons(optionsFor(fixture.node), false)).toMatchInlineSnapshot(`
+    [
+      "this node has not caught up with the leader yet",
+    ]
+  `);
 });
 
 it("a node reports that no peer has dialed it once that persists, and reports its recovery once", () => {

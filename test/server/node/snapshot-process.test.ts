@@ -81,10 +81,15 @@ it("a snapshot process that cannot be spawned is reported asynchronously as inte
     hasReturned = true;
   });
 
-  expect(made).toEqual([
-    true,
-    { kind: "interrupted", why: "cannot start the snapshot process: spawn ENOMEM" },
-  ]);
+  expect(made).toMatchInlineSnapshot(`
+    [
+      true,
+      {
+        "kind": "interrupted",
+        "why": "cannot start the snapshot process: spawn ENOMEM",
+      },
+    ]
+  `);
   await maker.close();
 });
 

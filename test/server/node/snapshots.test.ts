@@ -217,7 +217,9 @@ describe("snapshot creation by log replay", () => {
     disk.make(0, 120);
     disk.damage(120);
 
-    expect(String((disk.make(120, 300) as { error?: Error }).error)).toContain("120 is no longer readable");
+    expect(String((disk.make(120, 300) as { error?: Error }).error)).toMatchInlineSnapshot(
+      `"Error: the snapshot at 120 is no longer readable: snapshot checksum mismatch"`,
+    );
   });
 
   it("is cancelled without an error if its base has been replaced by a snapshot from the leader", () => {
@@ -453,9 +455,15 @@ describe("loading a snapshot at startup", () => {
     };
 
     expect(why({})).toBe("loaded");
-    expect(why({ clusterId: "another" })).toContain("it belongs to cluster another");
-    expect(why({ last: { ...boundaryAt(200), chain: 7 } })).toContain("it does not match the log");
-    expect(why({ last: { ...boundaryAt(200), time: 7 } })).toContain("its state does not match the entry");
+    expect(why({ clusterId: "another" })).toMatchInlineSnapshot(
+      `"the snapshot at 200 is unusable: it belongs to cluster another"`,
+    );
+    expect(why({ last: { ...boundaryAt(200), chain: 7 } })).toMatchInlineSnapshot(
+      `"the snapshot at 200 is unusable: it does not match the log"`,
+    );
+    expect(why({ last: { ...boundaryAt(200), time: 7 } })).toMatchInlineSnapshot(
+      `"the snapshot at 200 is unusable: its state does not match the entry in its header"`,
+    );
   });
 });
 
@@ -878,11 +886,13 @@ describe("a snapshot transfer", () => {
         if (event.kind === "fetch-dropped") seen.add(event.why.split(":")[0] as string);
       }
     }
-    expect([...seen].sort()).toEqual([
-      "resumed",
-      "the data from an earlier transfer is corrupt",
-      "the received data is corrupt",
-    ]);
+    expect([...seen].sort()).toMatchInlineSnapshot(`
+      [
+        "resumed",
+        "the data from an earlier transfer is corrupt",
+        "the received data is corrupt",
+      ]
+    `);
   });
 
   it("discards corrupt data and starts over", () => {

@@ -280,9 +280,9 @@ describe("the log start record", () => {
   });
 
   test("is rejected if the log starts after its newest snapshot", () => {
-    expect(() => decodeStart(encodeStart({ boundary: start.last, last: start.boundary }))).toThrow(
-      /starts after its latest snapshot/,
-    );
+    expect(() =>
+      decodeStart(encodeStart({ boundary: start.last, last: start.boundary })),
+    ).toThrowErrorMatchingInlineSnapshot(`[DecodeError: the log starts after its latest snapshot]`);
   });
 
   test.each([

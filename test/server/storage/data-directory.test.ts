@@ -220,7 +220,9 @@ describe("bootstrapping a data directory", () => {
 
     const founding = { clusterId, founders: { n1: "9".repeat(32) }, since: 0 };
 
-    await expect(opened.bind(founding)).rejects.toThrow("initial members are in the roster");
+    await expect(opened.bind(founding)).rejects.toThrowErrorMatchingInlineSnapshot(
+      `[InvariantError: exactly the initial members are in the roster {"founders":{"n1":"99999999999999999999999999999999"},"since":0}]`,
+    );
   });
 });
 
@@ -245,7 +247,9 @@ describe("a joining data directory", () => {
     const opened = await openNew();
     const own = { clusterId, founders: { ...founders, n1: incarnation } };
 
-    await expect(opened.bind({ ...own, since: 0 })).rejects.toThrow("does not bootstrap a cluster");
+    await expect(opened.bind({ ...own, since: 0 })).rejects.toThrowErrorMatchingInlineSnapshot(
+      `[InvariantError: a joining node does not bootstrap a cluster {"state":"joining"}]`,
+    );
     await expect((await openNew()).bind({ ...own, since: 3 })).rejects.toThrow("exactly the initial members");
   });
 
@@ -287,15 +291,17 @@ describe("a data directory initialized from a backup", () => {
   test("must be bound at the backup's log position, and a directory without a backup must not be", async () => {
     initDataDirectory({ path, ...expected, backup: backup() });
     const opened = await openNew();
-    await expect(opened.bind(bootstrapParamsOf(opened.identity))).rejects.toThrow(
-      "exactly when there is a backup",
+    await expect(opened.bind(bootstrapParamsOf(opened.identity))).rejects.toThrowErrorMatchingInlineSnapshot(
+      `[InvariantError: the log starts after a snapshot exactly when there is a backup]`,
     );
     const other = join(temporary.path, "other");
     initDataDirectory({ path: other, ...expected });
     const fresh = await openDataDirectory({ path: other, expect: expected });
     if (fresh.kind !== "new") throw new Error("new");
-    await expect(fresh.bind(bootstrapParamsOf(fresh.identity), last)).rejects.toThrow(
-      "exactly when there is a backup",
+    await expect(
+      fresh.bind(bootstrapParamsOf(fresh.identity), last),
+    ).rejects.toThrowErrorMatchingInlineSnapshot(
+      `[InvariantError: the log starts after a snapshot exactly when there is a backup]`,
     );
   });
 });

@@ -81,5 +81,7 @@ it("a damaged entry is reported without an unhandled rejection if the read ahead
 
   const reading = readStore({ iterator, keys: iterator } as unknown as StoreDatabase);
 
-  await expect(reading).rejects.toThrow("entry 2 is stored at index 1");
+  await expect(reading).rejects.toThrowErrorMatchingInlineSnapshot(
+    `[DamageError: entry 2 is stored at index 1]`,
+  );
 });

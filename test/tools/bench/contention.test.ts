@@ -61,7 +61,9 @@ describe("the benchmark's tracker for a contended semaphore", () => {
     // This grant was issued before the previous one, but received after it.
     contention.recordGrant(1, 1, at(2));
 
-    expect(() => contention.recordGrant(2, 3, at(3))).toThrow("3 holders, but the limit is 2");
+    expect(() => contention.recordGrant(2, 3, at(3))).toThrowErrorMatchingInlineSnapshot(
+      `[Error: after the grant to client 2 there are 3 holders, but the limit is 2]`,
+    );
   });
 
   it("throws if one client's fencing tokens do not increase", () => {

@@ -134,7 +134,9 @@ describe("benchmark tables", () => {
       title.startsWith("CPU"),
     );
 
-    expect(section?.text).toMatch(/100 µs of CPU time: 50 on .* 20 on .* 30 on the two followers/);
+    expect(section?.text).toMatchInlineSnapshot(
+      `"Without the profiler, a cycle costs 100 µs of CPU time: 50 on the leader's main thread, 20 on its other threads (disk I/O, garbage collection), and 30 on the two followers. The table shows main thread self time, from a separate profiled run with 64 clients (8,000 cycles/s with profiler overhead). The profiler samples wall-clock time, so when processes share cores, a write that wakes another process may be charged for that process's work."`,
+    );
     expect(section?.table.replace(/ +/g, " ").split("\n").slice(2)).toEqual([
       "| raft | 30.0 | 75% | 5.0 |",
       "| JSON | 10.0 | 25% | 0.0 |",

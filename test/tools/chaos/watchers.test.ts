@@ -8,14 +8,18 @@ const logOf = (revisions: readonly number[], gaps: WatcherLog["gaps"] = []): Wat
 
 it("comparing two watchers' logs detects missed, duplicated and reordered changes", () => {
   expect(findDiscrepancy([logOf([1, 2, 3, 9]), logOf([1, 2, 3, 9])])).toBeUndefined();
-  expect(findDiscrepancy([logOf([1, 3, 9]), logOf([1, 2, 3, 9])])).toBe(
-    "the first watcher received 3 c held, the second 2 c held",
+  expect(findDiscrepancy([logOf([1, 3, 9]), logOf([1, 2, 3, 9])])).toMatchInlineSnapshot(
+    `"the first watcher received 3 c held, the second 2 c held"`,
   );
-  expect(findDiscrepancy([logOf([1, 2, 3, 9]), logOf([1, 2, 9])])).toBe(
-    "the first watcher received 3 c held, the second nothing more",
+  expect(findDiscrepancy([logOf([1, 2, 3, 9]), logOf([1, 2, 9])])).toMatchInlineSnapshot(
+    `"the first watcher received 3 c held, the second nothing more"`,
   );
-  expect(findDiscrepancy([logOf([1, 2, 2, 9]), logOf([1, 2, 2, 9])])).toBe("a change was delivered twice");
-  expect(findDiscrepancy([logOf([2, 1, 9]), logOf([1, 2, 9])])).toBe("1 c held came after 2 c held");
+  expect(findDiscrepancy([logOf([1, 2, 2, 9]), logOf([1, 2, 2, 9])])).toMatchInlineSnapshot(
+    `"a change was delivered twice"`,
+  );
+  expect(findDiscrepancy([logOf([2, 1, 9]), logOf([1, 2, 9])])).toMatchInlineSnapshot(
+    `"1 c held came after 2 c held"`,
+  );
 });
 
 it("comparing two watchers' logs tolerates a reported gap and a watcher that stopped earlier", () => {

@@ -31,7 +31,9 @@ it("the scheduler throws instead of looping forever when virtual time stops adva
   const scheduler = createScheduler(() => undefined);
   const again = (): void => scheduler.after(0, again);
   scheduler.after(5, again);
-  expect(() => scheduler.runUntil(10, () => false)).toThrow("virtual time is not advancing");
+  expect(() => scheduler.runUntil(10, () => false)).toThrowErrorMatchingInlineSnapshot(
+    `[Error: virtual time is not advancing: 200001 events at 5.000 ms]`,
+  );
 });
 
 it("the scheduler accepts many events as long as virtual time advances", () => {

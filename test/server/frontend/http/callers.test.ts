@@ -89,9 +89,8 @@ describe("GET /openapi.json", () => {
   it("names the config key to set when the host name is unknown", async () => {
     const { body } = await send("get-openapi", { host: "balancer.internal:8080" });
 
-    expect(body.detail).toBe(
-      'Host name "balancer.internal" is not allowed. ' +
-        "To allow it, add it to security.hosts in the cluster file of each node.",
+    expect(body.detail).toMatchInlineSnapshot(
+      `"Host name "balancer.internal" is not allowed. To allow it, add it to security.hosts in the cluster file of each node."`,
     );
   });
 });

@@ -137,7 +137,7 @@ describe("a membership change request", () => {
     const { status, body } = await remove(await serveRejecting("unknown", "n1", "n2"), "n9");
 
     expect([status, body["code"]]).toEqual([404, "not-found"]);
-    expect(body["detail"]).toBe('Member "n9" does not exist. Current members: n1, n2.');
+    expect(body["detail"]).toMatchInlineSnapshot(`"Member "n9" does not exist. Current members: n1, n2."`);
   });
 
   it.each([

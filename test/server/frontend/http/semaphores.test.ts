@@ -67,10 +67,28 @@ describe("numbered permit slots", () => {
       slots: true,
     });
 
-    expect([many, lock].map(({ status, body }) => [status, body["errors"]])).toEqual([
-      [422, [{ path: "/permits", message: "must be at most 64 with `slots`" }]],
-      [422, [{ path: "/slots", message: "is valid only for semaphores" }]],
-    ]);
+    expect([many, lock].map(({ status, body }) => [status, body["errors"]])).toMatchInlineSnapshot(`
+      [
+        [
+          422,
+          [
+            {
+              "message": "must be at most 64 with \`slots\`",
+              "path": "/permits",
+            },
+          ],
+        ],
+        [
+          422,
+          [
+            {
+              "message": "is valid only for semaphores",
+              "path": "/slots",
+            },
+          ],
+        ],
+      ]
+    `);
   });
 });
 

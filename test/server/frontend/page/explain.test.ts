@@ -146,8 +146,8 @@ describe("a job's explanation", () => {
 
     const { details, stderr, steps } = explainName({ item: held({}, true), job: failing }, clock);
 
-    expect(details.join(" ")).toMatch(
-      /on web1 at 03:00.*A retry has been running on web2 for 2 min.*by 07:00/,
+    expect(details.join(" ")).toMatchInlineSnapshot(
+      `"The attempt started on web1 at 03:00. After 1 s, it failed with exit code 3. A retry has been running on web2 for 2 min. The job has never succeeded. The job is overdue unless it succeeds by 07:00. db has been held for 1 min 40 s by etl@web1. 1 standby is ready to take over."`,
     );
     expect([stderr, steps]).toEqual(["disk full", [{ text: expect.stringContaining("Wait for the retry") }]]);
   });

@@ -30,11 +30,13 @@ const down = { state: "down" } as const;
 
 describe("the cluster health summary", () => {
   it("reports good health when all members are reachable", () => {
-    expect(healthOf(clusterOf("n1", [n1, n2, n3]))).toEqual({
-      level: "good",
-      title: "Healthy: 3 of 3 members reachable. Leader: n1.",
-      advice: [],
-    });
+    expect(healthOf(clusterOf("n1", [n1, n2, n3]))).toMatchInlineSnapshot(`
+      {
+        "advice": [],
+        "level": "good",
+        "title": "Healthy: 3 of 3 members reachable. Leader: n1.",
+      }
+    `);
     expect(healthOf(clusterOf("n1", [n1], 1)).title).toBe("Healthy: single-member cluster. Leader: n1.");
   });
 
@@ -42,11 +44,15 @@ describe("the cluster health summary", () => {
     const one = healthOf(clusterOf("n1", [n1, memberOf("n2", down), n3]));
     const five = healthOf(clusterOf("n1", [n1, memberOf("n2", down), n3, memberOf("n4"), memberOf("n5")], 3));
 
-    expect([one.level, one.title]).toEqual([
-      "weak",
-      "Degraded: n2 unreachable from n1. The cluster is still available. Leader: n1.",
-    ]);
-    expect(one.advice[0]).toContain("If one more member fails, quorum is lost and no locks can be granted");
+    expect([one.level, one.title]).toMatchInlineSnapshot(`
+      [
+        "weak",
+        "Degraded: n2 unreachable from n1. The cluster is still available. Leader: n1.",
+      ]
+    `);
+    expect(one.advice[0]).toMatchInlineSnapshot(
+      `"Restart n2 soon. If one more member fails, quorum is lost and no locks can be granted."`,
+    );
     expect(five.advice[0]).toContain("can tolerate 1 more failure");
   });
 
@@ -83,21 +89,25 @@ describe("the cluster health summary", () => {
     it("counts the leaving member's vote", () => {
       const members = [n1, memberOf("n2", down), leaving, learner];
 
-      expect(healthOf(clusterOf("n1", members, 2, "catching-up")).title).toBe(
-        "Degraded: n2 unreachable from n1. The cluster is still available. Leader: n1.",
+      expect(healthOf(clusterOf("n1", members, 2, "catching-up")).title).toMatchInlineSnapshot(
+        `"Degraded: n2 unreachable from n1. The cluster is still available. Leader: n1."`,
       );
     });
 
     it("reports an unreachable leaving member without advising a restart", () => {
       const { level, title, advice } = healthOf(clusterOf("n1", [n1, n2, gone, learner], 2, "catching-up"));
 
-      expect([level, title]).toEqual([
-        "weak",
-        "Degraded: n3 unreachable from n1. The cluster is still available. Leader: n1.",
-      ]);
-      expect(advice).toEqual([
-        "The membership change in progress will remove n3. If one more member fails, quorum is lost and no locks can be granted.",
-      ]);
+      expect([level, title]).toMatchInlineSnapshot(`
+        [
+          "weak",
+          "Degraded: n3 unreachable from n1. The cluster is still available. Leader: n1.",
+        ]
+      `);
+      expect(advice).toMatchInlineSnapshot(`
+        [
+          "The membership change in progress will remove n3. If one more member fails, quorum is lost and no locks can be granted.",
+        ]
+      `);
     });
 
     it("does not claim to have a quorum during joint consensus, because the page cannot see the old configuration", () => {
@@ -120,8 +130,8 @@ describe("the cluster health summary", () => {
     it("reports bad health when the new configuration has no quorum", () => {
       const members = [n1, memberOf("n2", down), leaving, memberOf("n4", down)];
 
-      expect(healthOf(clusterOf("n1", members, 2, "joint")).advice[0]).toBe(
-        "n1 can reach 1 of 3 members, including itself; a quorum needs 2. Unreachable: n2 and n4.",
+      expect(healthOf(clusterOf("n1", members, 2, "joint")).advice[0]).toMatchInlineSnapshot(
+        `"n1 can reach 1 of 3 members, including itself; a quorum needs 2. Unreachable: n2 and n4."`,
       );
     });
   });

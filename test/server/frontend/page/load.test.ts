@@ -32,10 +32,12 @@ describe("an item that the status page cannot load", () => {
     expect(await missingMessage(session, 410, { code: "session-expired", detail: "Gone." })).toBe(
       "This session has ended.",
     );
-    expect(await missingMessage(semaphore, 404, unknown)).toBe("No semaphore with this name exists.");
+    expect(await missingMessage(semaphore, 404, unknown)).toMatchInlineSnapshot(
+      `"No semaphore with this name exists."`,
+    );
     expect(
       await missingMessage(lock, 409, { code: "kind-mismatch", detail: '"a" is in use as a semaphore.' }),
-    ).toBe("No lock with this name exists.");
+    ).toMatchInlineSnapshot(`"No lock with this name exists."`);
   });
 
   it("is reported as unknown after any other error, with the error's detail", async () => {
@@ -55,8 +57,8 @@ describe("an item that the status page cannot load", () => {
   it("is explained by the missing permission if it is a session and the caller lacks the read role", async () => {
     const unknown = { code: "not-found", detail: "No session with this ID exists." };
 
-    expect(await missingMessage(session, 404, unknown, "a/*")).toBe(
-      "Viewing sessions requires the read role for all names.",
+    expect(await missingMessage(session, 404, unknown, "a/*")).toMatchInlineSnapshot(
+      `"Viewing sessions requires the read role for all names."`,
     );
   });
 });
