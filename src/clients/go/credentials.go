@@ -1,10 +1,13 @@
 package holdfast
 
 import (
+	"context"
 	"crypto/x509"
 	"fmt"
 	"os"
 	"strings"
+	"sync"
+	"time"
 )
 
 // asciiOf undoes the ways in which editors save a token or PEM file. Both are ASCII, so dropping zero bytes decodes UTF-16.
@@ -15,13 +18,38 @@ func readText(path string) (string, error) {
 	return strings.ReplaceAll(asciiOf.Replace(string(content)), "\n\n", "\n"), err
 }
 
+// backgroundRead keeps a file that blocks, as on a hung network file system, from blocking renewals.
+type backgroundRead struct {
+	mutex   sync.Mutex
+	pause   time.Duration // Zero unless a read is pending. It doubles, because each blocked read keeps a thread.
+	started time.Time
+}
+
+// run waits only briefly for read, and skips it during the pause.
+func (b *backgroundRead) run(read func() error) {
+	b.mutex.Lock()
+	if time.Since(b.started) < b.pause {
+		b.mutex.Unlock()
+		return
+	}
+	b.started, b.pause = time.Now(), max(time.Second, 2*b.pause)
+	b.mutex.Unlock()
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		_ = read()
+		b.mutex.Lock()
+		defer b.mutex.Unlock()
+		b.pause = 0
+	}()
+	sleepUnless(context.Background(), 200*time.Millisecond, done)
+}
+
 // readToken runs for every request, so that the token can be rotated. While the file is unreadable, the last token stays in use.
 func (t *transport) readToken() error {
 	if t.tokenFile == "" {
 		return nil
 	}
-	t.credentials.Lock()
-	defer t.credentials.Unlock()
 	text, err := readText(t.tokenFile)
 	if err != nil {
 		return fmt.Errorf("HOLDFAST_TOKEN_FILE: %w", err)
@@ -30,6 +58,8 @@ func (t *transport) readToken() error {
 	if len(words) != 1 {
 		return fmt.Errorf("%s contains no token: expected a single word that starts with hft_", t.tokenFile)
 	}
+	t.credentials.Lock()
+	defer t.credentials.Unlock()
 	t.token = words[0]
 	return nil
 }

@@ -43,7 +43,7 @@ func (c *Client) emit(ctx context.Context, event Event) {
 		if event.Err != nil && event.Kind != WaitFailed {
 			level, attributes = slog.LevelWarn, append(attributes, "error", event.Err)
 		}
-		logger.Log(ctx, level, "holdfast: lock "+string(event.Kind), attributes...)
+		defer logger.Log(ctx, level, "holdfast: lock "+string(event.Kind), attributes...) // After the hook, because it may block.
 	}
 	hook := c.options.OnEvent
 	if event.Kind == WaitFailed {
