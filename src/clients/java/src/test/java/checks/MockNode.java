@@ -12,6 +12,7 @@ import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.function.UnaryOperator;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
+import javax.net.ssl.SSLServerSocket;
 
 /** A server on loopback that responds with scripted bytes. It ignores request bodies. */
 final class MockNode implements AutoCloseable {
@@ -33,8 +34,16 @@ final class MockNode implements AutoCloseable {
   }
 
   MockNode(String address, int port, UnaryOperator<String> script) throws IOException {
+    this(new ServerSocket(port, 50, InetAddress.getByName(address)), script);
+  }
+
+  MockNode(SelfSigned tls, UnaryOperator<String> script) throws IOException {
+    this(tls.server.getServerSocketFactory().createServerSocket(0, 50, InetAddress.getByName("127.0.0.1")), script);
+  }
+
+  private MockNode(ServerSocket server, UnaryOperator<String> script) {
     this.script = script;
-    server = new ServerSocket(port, 50, InetAddress.getByName(address));
+    this.server = server;
     Checks.THREADS.submit(() -> {
       while (true) {
         Socket connection = server.accept();
@@ -48,17 +57,28 @@ final class MockNode implements AutoCloseable {
     return "HTTP/1.1 " + status + " X\r\n" + NODE + "Content-Length: " + body.length() + "\r\n\r\n" + body;
   }
 
+  /** A response that opens or renews a session, or grants lock a or b. */
+  static String grant(int leaseMs) {
+    String body = "{'sessionRef':'s','state':'held','fence':1,'resources':[{'lock':'a'},{'lock':'b'}],'clusterId':'c',"
+        + "'renewAfterMs':20,'leaseMs':" + leaseMs + "}";
+    return response(200, body.replace('\'', '"'));
+  }
+
   int port() {
     return server.getLocalPort();
   }
 
   String url() {
-    return "http://127.0.0.1:" + port();
+    return (server instanceof SSLServerSocket ? "https" : "http") + "://127.0.0.1:" + port();
   }
 
   @Override
   public void close() throws IOException {
     server.close();
+    disconnect();
+  }
+
+  void disconnect() throws IOException {
     for (Socket connection : connections) {
       connection.close();
     }

@@ -74,13 +74,13 @@ final class Events {
   }
 
   static <T> void report(Level level, Consumer<T> listener, T event) {
-    if (Threads.LOG.isLoggable(level)) {
-      Threads.log(level, event.toString(), null);
-    }
     try {
       listener.accept(event);
     } catch (Throwable e) { // It would leave a granted lock without a caller to release it.
       Threads.log(Level.ERROR, "The lock event listener failed", e);
+    }
+    if (Threads.LOG.isLoggable(level)) { // Last, because a log handler may block.
+      Threads.log(level, event.toString(), null);
     }
   }
 }

@@ -238,9 +238,9 @@ public final class HoldfastBuilder {
     boolean hasToken = token != null || tokenFile != null || tokenSupplier != null;
     Nodes nodes = new Nodes(new Endpoints(endpoints, hasToken || ca != null || caPem != null || sslContext != null));
     Threads threads = new Threads();
-    SSLContext tls = sslContext != null ? sslContext : TrustedCa.createContext(ca, caPem);
+    SSLContext tls = sslContext != null ? sslContext : TrustedCa.createContext(ca, caPem, threads);
     Token secret = tokenSupplier == null
-        ? new Token(token, tokenFile)
+        ? new Token(token, tokenFile, threads)
         : new Token(new TokenSupplier(tokenSupplier, threads, timeoutMs > 0 ? timeoutMs : Cluster.DEFAULT_TIMEOUT_MS));
     Cluster cluster = new Cluster(threads, nodes, new Transport(threads, nodes, secret, tls), timeoutMs);
     return new Holdfast(createAcquirer(cluster, named, ttlMs), named == null ? null : createAcquirer(cluster, null, 0));

@@ -16,6 +16,7 @@ final class Token {
 
   private final Path file;
   private final TokenSupplier supplier;
+  private final BackgroundRead reads;
   private volatile String last;
   private volatile String accepted;
   private volatile String unverified;
@@ -29,10 +30,12 @@ final class Token {
   Token(TokenSupplier supplier) {
     this.supplier = supplier;
     file = null;
+    reads = null;
   }
 
-  /** Both may be null. The value takes precedence. */
-  Token(String value, Path file) {
+  /** The value and the file may be null. The value takes precedence. */
+  Token(String value, Path file, Threads threads) {
+    reads = new BackgroundRead(threads.workers);
     supplier = null;
     this.file = value == null ? file : null;
     try {
@@ -44,9 +47,9 @@ final class Token {
 
   /** Sends the request, and sends it again if the token is rejected and there is a new one. */
   Response send(Request request, Sender sender) throws IOException, TimeoutException {
-    String token = replace(null);
+    String token = replace(request, null);
     Response response = sendOrFallBack(request, token, sender);
-    String fresh = Verdict.needsToken(response) ? replace(token) : null;
+    String fresh = Verdict.needsToken(response) ? replace(request, token) : null;
     return fresh == null || fresh.equals(token) ? response : sendOrFallBack(request, fresh, sender);
   }
 
@@ -73,12 +76,19 @@ final class Token {
   }
 
   /** Returns the token to use in place of the stale one. Both may be null, or the same. */
-  private String replace(String stale) throws TimeoutException {
+  private String replace(Request request, String stale) throws TimeoutException {
     if (supplier != null) {
       return supplier.replace(stale);
     } else if (file == null) {
       return last;
+    } else if (request.isRenewal || request.isDiscovery || request.isProbe) {
+      reads.run(this::reload);
+      return last;
     }
+    return reload();
+  }
+
+  private String reload() {
     try {
       String token = readFile();
       last = token;

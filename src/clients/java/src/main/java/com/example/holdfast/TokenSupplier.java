@@ -85,7 +85,7 @@ final class TokenSupplier {
     try {
       supplied = Token.check(supplier.get(), "The supplied token");
     } catch (Throwable e) {
-      Threads.log(Level.WARNING, "The token supplier failed, so the last token stays in use", e);
+      threads.callBack(() -> Threads.log(Level.WARNING, "The token supplier failed, so the last token stays in use", e));
     }
     synchronized (this) {
       if (Objects.equals(token, before)) {

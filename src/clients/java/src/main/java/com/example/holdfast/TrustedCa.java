@@ -29,19 +29,21 @@ final class TrustedCa implements X509TrustManager {
 
   private final Path file;
   private final String pem;
-  private X509TrustManager current;
+  private final BackgroundRead reads;
+  private volatile X509TrustManager current;
 
-  private TrustedCa(Path file, String pem) {
+  private TrustedCa(Path file, String pem, Threads threads) {
     this.pem = pem;
     this.file = file;
+    reads = new BackgroundRead(threads.workers);
   }
 
-  /** Both may be null. The system's CAs are slow to load, so that waits for the first handshake. */
-  static SSLContext createContext(Path file, String pem) {
+  /** The file and text may be null. The system's CAs are slow to load, so that waits for the first handshake. */
+  static SSLContext createContext(Path file, String pem, Threads threads) {
     try {
-      TrustedCa trust = new TrustedCa(file, pem);
+      TrustedCa trust = new TrustedCa(file, pem, threads);
       if (file != null || pem != null) {
-        trust.reload();
+        trust.load();
       }
       SSLContext context = SSLContext.getInstance("TLS");
       context.init(null, new TrustManager[] {trust}, null);
@@ -54,7 +56,12 @@ final class TrustedCa implements X509TrustManager {
   /** The JDK wraps this class in a trust manager that also verifies the host name. */
   @Override
   public void checkServerTrusted(X509Certificate[] chain, String authType) throws CertificateException {
-    reload().checkServerTrusted(chain, authType);
+    if (file != null) {
+      reads.run(this::reload);
+    } else if (current == null) {
+      load();
+    }
+    current.checkServerTrusted(chain, authType);
   }
 
   @Override
@@ -67,21 +74,23 @@ final class TrustedCa implements X509TrustManager {
     return new X509Certificate[0];
   }
 
-  /** While the file is unreadable, the last CAs stay in use. */
-  private synchronized X509TrustManager reload() throws CertificateException {
+  private void reload() {
     try {
-      if (file != null || current == null) {
-        TrustManagerFactory factory = TrustManagerFactory.getInstance(TrustManagerFactory.getDefaultAlgorithm());
-        factory.init(file == null && pem == null ? null : readStore());
-        current = (X509TrustManager) factory.getTrustManagers()[0];
-      }
-    } catch (IOException | GeneralSecurityException | IllegalArgumentException e) {
-      if (current == null) {
-        String source = file != null ? "the CA file " + file : "the CA in HOLDFAST_CA";
-        throw new CertificateException("Cannot read " + source + "; use the cluster's ca.crt: " + e, e);
-      }
+      load();
+    } catch (CertificateException e) {
+      // While the file is unreadable, the last CAs stay in use.
     }
-    return current;
+  }
+
+  private void load() throws CertificateException {
+    try {
+      TrustManagerFactory factory = TrustManagerFactory.getInstance(TrustManagerFactory.getDefaultAlgorithm());
+      factory.init(file == null && pem == null ? null : readStore());
+      current = (X509TrustManager) factory.getTrustManagers()[0];
+    } catch (IOException | GeneralSecurityException | IllegalArgumentException e) {
+      String source = file != null ? "the CA file " + file : "the CA in HOLDFAST_CA";
+      throw new CertificateException("Cannot read " + source + "; use the cluster's ca.crt: " + e, e);
+    }
   }
 
   private KeyStore readStore() throws IOException, GeneralSecurityException {

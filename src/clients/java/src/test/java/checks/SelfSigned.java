@@ -1,0 +1,27 @@
+package checks;
+
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.security.KeyStore;
+import java.util.ArrayList;
+import java.util.List;
+import javax.net.ssl.KeyManagerFactory;
+import javax.net.ssl.SSLContext;
+
+/** A certificate for a {@link MockNode} at 127.0.0.1. */
+final class SelfSigned {
+  final Path ca;
+  final SSLContext server = SSLContext.getInstance("TLS");
+
+  SelfSigned(Path folder) throws Exception {
+    String options = "-genkeypair -alias n -keyalg EC -dname CN=n -ext san=ip:127.0.0.1 -keystore s -storepass secret";
+    List<String> command = new ArrayList<>(List.of(options.split(" ")));
+    command.add(0, Path.of(System.getProperty("java.home"), "bin", "keytool").toString());
+    Checks.expect(0, new ProcessBuilder(command).directory(folder.toFile()).start().waitFor());
+    KeyStore store = KeyStore.getInstance(folder.resolve("s").toFile(), "secret".toCharArray());
+    KeyManagerFactory keys = KeyManagerFactory.getInstance(KeyManagerFactory.getDefaultAlgorithm());
+    keys.init(store, "secret".toCharArray());
+    server.init(keys.getKeyManagers(), null, null);
+    ca = Files.write(folder.resolve("ca.crt"), store.getCertificate("n").getEncoded());
+  }
+}
