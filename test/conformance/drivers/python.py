@@ -18,6 +18,7 @@ FEATURES = (
     "position failover tls clock invalid callbacks break inspect supplier shutdown refresh outcomes "
     "measure interrupts"
 )
+WRITE = os.write
 
 
 def emit(**message):
@@ -207,9 +208,11 @@ class Driver:
             raise SystemExit
 
         socket.socket.send = send
+        os.write = lambda descriptor, data: WRITE(1, data) if descriptor == 1 else sys.exit()
 
     async def repair(self, _):
         del socket.socket.send
+        os.write = WRITE
 
     async def once(self, request):
         result = await self.client.once_async(request["name"], request["key"], lambda _: asyncio.sleep(0))

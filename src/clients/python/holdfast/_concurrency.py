@@ -15,7 +15,9 @@ import time
 from typing import Any, Callable, Generator, Generic, TypeVar
 
 T = TypeVar("T")
+Tick = Callable[[], None]  # Called between the slices of a wait. It raises to abandon the wait.
 
+SLICE_SECONDS = 0.1
 _IDLE_SECONDS = 5.0
 
 # When the running job was submitted. Infinite outside a worker.
@@ -31,6 +33,13 @@ def start_thread(work: Callable[[], object], role: str) -> threading.Thread:
     )
     thread.start()
     return thread
+
+
+def wait_in_slices(event: threading.Event, seconds: float, tick: Tick) -> bool:
+    until = time.monotonic() + seconds
+    while not event.wait(min(SLICE_SECONDS, until - time.monotonic())) and time.monotonic() < until:
+        tick()
+    return event.is_set()
 
 
 def is_held_by_caller(mutex: Any) -> bool:

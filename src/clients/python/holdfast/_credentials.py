@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import os
 import re
 import ssl
@@ -9,12 +10,14 @@ import time
 from typing import Callable
 
 from ._classify import Reply
+from ._concurrency import Job, Tick, run_in_thread
 from ._errors import HoldfastError
 from ._signals import reraise_if_from_handler
 from ._supplier import Supplier
 
 # Checking the files costs two system calls, each of which hands the GIL to another thread.
 _CHECK_SECONDS = 1.0
+_LOAD_WAIT_SECONDS = 0.2  # How long a rejected keepalive waits for the token file.
 _FALLBACK_SECONDS = 30.0  # How long until a JWT that a node could not verify is tried again.
 _PEM = re.compile(r"-----BEGIN ([A-Z ]*CERTIFICATE)-----.*?-----END \1-----", re.DOTALL)
 
@@ -31,6 +34,9 @@ class Credentials:
         self._loaded: tuple[list[int], ssl.SSLContext | None, str] | None = None
         self._system_tls: ssl.SSLContext | None = None
         self._check_at = 0.0
+        self._ca_file = None if _PEM.search(str(ca)) else ca
+        self._loading: Job[object] | None = None
+        self._load_again_at = self._load_pause = 0.0  # For a load that blocks.
         self._timeout = timeout
         self._supplier = Supplier(lambda: _check_token(token(), "its result")) if callable(token) else None
         # The last two accepted tokens, newest first. One node may accept a JWT that another cannot verify.
@@ -55,17 +61,28 @@ class Credentials:
             tls = self._system_tls = self._system_tls or ssl.create_default_context()
         return tls
 
-    def authenticate(self, send: Callable[[str], Reply]) -> Reply:
-        """Calls `send` with the token, which may be empty, and again if it is rejected and has changed."""
+    def authenticate(self, send: Callable[[str], Reply], keepalive_tick: Tick | None) -> Reply:
+        """Calls `send` with the token, which may be empty, and again if it is rejected and has changed.
+
+        A keepalive never touches the files, because that may block.
+        """
         if self._supplier is not None and not self._supplier.token:
             self._supplier.refresh("", self._timeout)
+        if keepalive_tick is None and time.monotonic() >= self._check_at:
+            self.load()
         token = self._current()[2] if self._supplier is None else self._supplier.token
         reply = self._send_or_fall_back(token, send)
         if not _blames_token(reply):
             return reply
-        if self._supplier is not None and reply.needs_token:
-            self._supplier.refresh(token, self._timeout)
-        fresh = self.load()[2] if self._supplier is None else self._supplier.token
+        if self._supplier is not None:
+            if reply.needs_token:
+                self._supplier.refresh(token, self._timeout, keepalive_tick)
+        elif keepalive_tick is None:
+            self.load()
+        else:
+            self.expire()
+            self.maybe_load_in_background(_LOAD_WAIT_SECONDS)
+        fresh = self._current()[2] if self._supplier is None else self._supplier.token
         return reply if fresh == token else self._send_or_fall_back(fresh, send)
 
     def _send_or_fall_back(self, token: str, send: Callable[[str], Reply]) -> Reply:
@@ -94,8 +111,18 @@ class Credentials:
         return reply
 
     def _current(self) -> tuple[list[int], ssl.SSLContext | None, str]:
-        loaded = self._loaded
-        return self.load() if loaded is None or time.monotonic() >= self._check_at else loaded
+        return self._loaded or self.load()
+
+    def maybe_load_in_background(self, wait: float = 0) -> None:
+        """A blocked load keeps its thread, so the pause before another one doubles each time."""
+        now, is_blocked = time.monotonic(), self._loading is not None and not self._loading.done.is_set()
+        due = self._load_again_at if is_blocked else self._check_at
+        if (self._ca_file or self._token_file) and now >= due:
+            self._load_pause = 2 * self._load_pause if is_blocked else 1
+            self._load_again_at = now + self._load_pause
+            with contextlib.suppress(RuntimeError):  # No thread can be started.
+                self._loading = run_in_thread(self.load)
+                self._loading.done.wait(wait)
 
     def expire(self) -> None:
         """Makes the next request check the files, which may have been replaced since the last check."""
@@ -103,7 +130,7 @@ class Credentials:
 
     def load(self) -> tuple[list[int], ssl.SSLContext | None, str]:
         try:
-            ca_file = None if _PEM.search(str(self._ca)) else self._ca
+            ca_file = self._ca_file
             times = [os.stat(file).st_mtime_ns for file in (ca_file, self._token_file) if file]
             if self._loaded is None or times != self._loaded[0]:
                 tls = _trusting(_read_text(ca_file) if ca_file else str(self._ca)) if self._ca else None

@@ -3,18 +3,21 @@
 from __future__ import annotations
 
 import contextlib
+import contextvars
 import dataclasses
 import logging
 from typing import Callable, Literal, NamedTuple, TypeVar
 
 from ._concurrency import Workers
 from ._errors import HoldfastError, Json, NotAcquired
+from ._fork import PerProcess
 from ._signals import reraise_if_from_handler
 
 E = TypeVar("E")
 
 logger = logging.getLogger("holdfast")
 logger.addHandler(logging.NullHandler())
+_log_writer = PerProcess(lambda: Workers(1))
 
 
 @dataclasses.dataclass(frozen=True)
@@ -88,9 +91,17 @@ def emit_failed_wait(hooks: Hooks, failure: FailedWait) -> None:
             logger.exception("The on_wait_failed hook failed")
 
 
-def emit(hook: Hook | None, event: LockEvent) -> None:
+def warn_in_background(message: str, *arguments: object) -> None:
+    """For the threads that renew a lease or report a loss, because a log handler may block."""
+    context = contextvars.copy_context()
+    with contextlib.suppress(RuntimeError):  # No thread can be started.
+        _log_writer.get().submit(lambda: context.run(logger.warning, message, *arguments))
+
+
+def emit(hook: Hook | None, event: LockEvent, is_background: bool = False) -> None:
     if event.kind == "lost":
-        logger.warning("%s is lost: %s", event.name, event.reason)
+        warn = warn_in_background if is_background else logger.warning
+        warn("%s is lost: %s", event.name, event.reason)
     else:
         logger.debug("%s: %s (fence %s)", event.name, event.kind, event.fence)
     call_hook("on_lock", hook, event)

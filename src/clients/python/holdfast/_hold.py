@@ -137,7 +137,7 @@ class Hold:
             self._dependent._lose(why)
         if self._unreported:
             with contextlib.suppress(RuntimeError):  # Without a thread, the release reports the loss.
-                self._state.runtime.get().notifier.submit(functools.partial(self._report_end, why))
+                self._state.runtime.get().notifier.submit(lambda: self._report_end(why, is_background=True))
 
     @property
     def revocation(self) -> Revocation | None:
@@ -375,7 +375,7 @@ class Hold:
         if started is not None and hook is not None:
             call_hook("on_call", hook, CallEvent(self.name, outcome, time.monotonic() - started))
 
-    def _report_end(self, loss: Loss | None) -> None:
+    def _report_end(self, loss: Loss | None, is_background: bool = False) -> None:
         try:
             context = self._unreported.pop()
         except IndexError:
@@ -383,7 +383,7 @@ class Hold:
         kind: Literal["released", "lost"] = "released" if loss is None else "lost"
         held, reason = time.monotonic() - self._granted_at, None if loss is None else loss.message
         event = LockEvent(kind, self.name, self.fence, self._waited, held, reason)
-        context.run(emit, self._state.hooks.on_lock, event)
+        context.run(emit, self._state.hooks.on_lock, event, is_background)
 
 
 class Acquirer(Protocol):

@@ -6,6 +6,7 @@ waits in short slices, and between them calls `tick`, which raises to abandon th
 
 from __future__ import annotations
 
+import contextlib
 import errno
 import functools
 import math
@@ -18,6 +19,7 @@ import urllib.parse
 import weakref
 from typing import Callable, NamedTuple, TypeVar
 
+from ._concurrency import SLICE_SECONDS, Tick
 from ._fork import PerProcess
 from ._handshakes import Handshake, Handshakes
 from ._lookup import lookup
@@ -25,9 +27,8 @@ from ._signals import reraise_if_from_handler
 from ._version import __version__
 
 T = TypeVar("T")
-Tick = Callable[[], None]
 
-_SLICE_SECONDS = 0.1
+STALL_SECONDS = 0.5  # If a slice overruns by this much, the thread could not run.
 _ADDRESS_SECONDS = 2.0  # How long to try one of a host's addresses before the next.
 # A NAT or firewall may have silently dropped a connection that has been idle for longer.
 _IDLE_SECONDS_MAX = 60.0
@@ -119,7 +120,7 @@ class Pool:
         try:
             queue.add(handshake)
             while (idle := self._take(origin, tls)) is None and not handshake.may_start:
-                queue.wait(handshake, _SLICE_SECONDS)
+                queue.wait(handshake, SLICE_SECONDS)
                 tick()
             return idle or connection.open(tick_until_replaced)
         finally:
@@ -155,6 +156,7 @@ class _Connection:
         self._buffer = bytearray()
         self._tick: Tick = _never
         self._next_slice: Callable[[], float] | None = None
+        self._uses_descriptor = False
         _connections.get().add(self)
 
     def close(self) -> None:
@@ -183,6 +185,11 @@ class _Connection:
             *map(": ".join, request.headers.items()),
         ]
         unsent = "\r\n".join(lines).encode() + b"\r\n\r\n" + request.body
+        # A plain socket polls before each operation, and so gives up the GIL twice. Its descriptor does not.
+        self._uses_descriptor = request.is_keepalive and self.tls is None and os.name == "posix"
+        if self._uses_descriptor:
+            with contextlib.suppress(BlockingIOError):
+                unsent = unsent[os.write(stream.fileno(), unsent) :]
         while unsent:
             unsent = unsent[self._patiently(functools.partial(stream.send, unsent)) :]
         try:
@@ -198,7 +205,7 @@ class _Connection:
 
     def _open(self) -> None:
         host, port = self._url.hostname or "", self._url.port or (443 if self.tls else 80)
-        *others, last = lookup(host, port)
+        *others, last = lookup(host, port, self._tick)
         for family, *_, address in others:
             try:
                 stream = self._connect(family, address, time.monotonic() + _ADDRESS_SECONDS)
@@ -223,7 +230,7 @@ class _Connection:
             # Unlike epoll and kqueue, these selectors need no file descriptor.
             with getattr(selectors, "PollSelector", selectors.SelectSelector)() as selector:
                 selector.register(stream, selectors.EVENT_WRITE)
-                while not selector.select(_SLICE_SECONDS):
+                while not selector.select(SLICE_SECONDS):
                     self._tick()
                     if time.monotonic() >= deadline:
                         raise socket.timeout
@@ -235,15 +242,20 @@ class _Connection:
     def _patiently(self, operation: Callable[[], T]) -> T:
         stream = self._socket
         assert stream is not None
+        seconds, may_skip_tick = SLICE_SECONDS, True
         while True:
-            seconds = _SLICE_SECONDS if self._next_slice is None else self._next_slice()
-            if seconds != stream.gettimeout():
+            if seconds != stream.gettimeout():  # Setting it gives up the GIL.
                 stream.settimeout(seconds)
+            due = time.monotonic() + seconds
             try:
                 return operation()
             except socket.timeout as error:
                 reraise_if_from_handler(error)
-            self._tick()
+            # After a stall, the response has probably arrived, and a tick would blame the node.
+            if not may_skip_tick or time.monotonic() < due + STALL_SECONDS:
+                self._tick()
+                seconds = SLICE_SECONDS if self._next_slice is None else self._next_slice()
+            may_skip_tick = False
 
     def _read_response(self) -> Response:
         version, code, *_ = self._read_line().split(" ")
@@ -313,7 +325,12 @@ class _Connection:
             raise ValueError("response too large")
         if self._buffer:
             self._tick()  # A response that trickles in must not outlast the deadline.
-        data = self._patiently(lambda: stream.recv(65_536))
+        data = None
+        if self._uses_descriptor:
+            with contextlib.suppress(BlockingIOError):
+                data = os.read(stream.fileno(), 65_536)
+        if data is None:
+            data = self._patiently(lambda: stream.recv(65_536))
         self._buffer += data
         return bool(data)
 

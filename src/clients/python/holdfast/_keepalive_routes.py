@@ -39,7 +39,7 @@ class KeepAliveRoutes:
         self._mutex = threading.RLock()  # Never held during a request.
         self._rotation = Rotation()
         # Spreads the clients over the nodes, without touching the application's random sequence.
-        self._order: dict[str, float] = collections.defaultdict(random.SystemRandom().random)
+        self._order: dict[str, float] = collections.defaultdict(random.Random().random)
         self._followed: str | None = None  # Where other requests last went.
         self._preferred: str | None = None  # The same, or the target of a later redirect.
         self._stand_in: str | None = None  # The follower that requests use until the new leader is known.

@@ -2,27 +2,31 @@
 
 from __future__ import annotations
 
-import contextlib
+import math
 import socket
 from typing import Any
 
-from ._concurrency import run_in_thread
+from ._concurrency import Tick, run_in_thread, wait_in_slices
 
 _SLOW_SECONDS = 1.0
 
 _last_known: dict[tuple[str, int], list[Any]] = {}
 
 
-def lookup(host: str, port: int) -> list[Any]:
+def lookup(host: str, port: int, tick: Tick) -> list[Any]:
     """Like `getaddrinfo`, but returns the last result if the lookup fails or is slow."""
 
     def resolve() -> None:
         _last_known[host, port] = socket.getaddrinfo(host, port, type=socket.SOCK_STREAM)
 
     known = _last_known.get((host, port))
+    if known is not None and known[0][4][0] == host:  # An IP address.
+        return known
+    try:
+        job = run_in_thread(resolve)
+    except RuntimeError:  # No thread can be started.
+        return known or socket.getaddrinfo(host, port, type=socket.SOCK_STREAM)
+    wait_in_slices(job.done, math.inf if known is None else _SLOW_SECONDS, tick)
     if known is None:
-        resolve()
-    elif known[0][4][0] != host:  # Otherwise the host is an IP address.
-        with contextlib.suppress(RuntimeError):  # No thread can be started.
-            run_in_thread(resolve).done.wait(_SLOW_SECONDS)
+        job.wait()  # Raises the lookup's error.
     return _last_known[host, port]

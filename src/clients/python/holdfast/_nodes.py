@@ -82,9 +82,17 @@ class Nodes:
         keepalive = KeepAlive(
             Request("POST", path, headers, encode_json(body), is_keepalive=True), cluster, stop
         )
-        reply = KeepAliveCall(self._keepalives.get(), keepalive, lease_left, on_failure).run()
+        call = KeepAliveCall(self._keepalives.get(), keepalive, lease_left, on_failure)
+        reply = call.run()
         self._outage = None
-        self._maybe_discover()
+        # A stalled process cannot afford this: it needs the GIL often, and discovery borrows the connection.
+        if not call.was_stalled:
+            if reply.status == 200:
+                self._keepalives.get().maybe_grow(keepalive)
+            if reply.body.get("configurationIndex") not in (None, self._configuration_index):
+                self._discover_at = 0
+            self._maybe_discover()
+            self._transport.get().credentials.maybe_load_in_background()
         return reply.status, reply.body
 
     def request(
@@ -253,12 +261,6 @@ class Nodes:
                 self.identity.maybe_survey()
         return plain is not None
 
-    def follow_configuration(self, index: int | None) -> None:
-        """Triggers discovery unless the known members are those of this configuration."""
-        if index is not None and index != self._configuration_index:
-            self._discover_at = 0
-            self._maybe_discover()
-
     def _reset(self) -> None:
         transport = self._transport.get()
         self._addresses.known, self._addresses.current, self._discover_at = self._addresses.given, None, 0
@@ -293,7 +295,7 @@ class SessionNodes:
     """Sends the requests of one session, which only its own cluster may serve."""
 
     def __init__(self, nodes: Nodes) -> None:
-        self.cluster, self.follow_configuration = nodes.identity.cluster, nodes.follow_configuration
+        self.cluster = nodes.identity.cluster
         self._nodes, self.timeout = nodes, nodes._timeout
         self.keep_alive = functools.partial(nodes.keep_alive, self.cluster)
 

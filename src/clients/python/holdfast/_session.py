@@ -263,11 +263,13 @@ class Session:
                 if not self.lease.is_valid(current):
                     self.end(self.lapse(_NOT_RENEWED))
                     return
-                # At most a second, because the wait does not count the time that the machine is suspended.
-                wake_at = min(self.lease.until, current + 1)
+                # The wait does not count the time that the machine is suspended, so it is short. But between
+                # calls that hold the GIL, only one thread gets a turn, and the renewal needs most of them.
+                is_starved = self._history.stalls_repeatedly(current)
+                wake_at = min(self.lease.until, current + (5 if is_starved else 1))
                 is_healthy = current < self.lease.jeopardy_at
                 self._states.report("healthy" if is_healthy else "jeopardy")
-                if is_healthy:
+                if is_healthy and not is_starved:
                     wake_at = min(wake_at, self.lease.jeopardy_at)
                 for claim in list(self._claims):
                     if current >= claim.until:
@@ -303,7 +305,6 @@ class Session:
             self.end(session_ended(view))
             return
         expect_success((status, view))
-        self.nodes.follow_configuration(view.get("configurationIndex"))
         with self._mutex:
             self._ended = {each["claimId"]: hold_ended(each) for each in view.get("ended", [])}
             self.revokes = {
@@ -321,7 +322,8 @@ class Session:
             # an ended hold. A named holder cannot know that about its other processes.
             if self.name is None and not any(claim.id in self._ended for claim in claims):
                 self._seen = view["revision"]
-            self._mutex.notify_all()
+            if self.revokes or not self._history.stalls_repeatedly(now()):
+                self._mutex.notify_all()
 
     def _apply_renewal(self, claim: Claim) -> None:
         if claim.id in self.revokes:

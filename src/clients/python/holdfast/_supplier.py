@@ -13,9 +13,9 @@ import threading
 import time
 from typing import Callable
 
-from ._concurrency import start_thread
+from ._concurrency import Tick, start_thread, wait_in_slices
 from ._errors import HoldfastError
-from ._events import logger
+from ._events import warn_in_background
 
 _CALL_SECONDS_MAX = 10.0
 # These limit the calls while the function fails, or keeps returning a JWT that is about to expire.
@@ -45,16 +45,17 @@ class Supplier:
         if time.time() >= self._refresh_at:
             self._start(self.token)
 
-    def refresh(self, stale: str, timeout: float) -> None:
+    def refresh(self, stale: str, timeout: float, tick: Tick | None = None) -> None:
         """Replaces the token if it is still `stale`. Raises only if there is no earlier token to keep."""
         call = self._start(stale)
         if call is None:
             return
-        if not call.done.wait(max(0, min(timeout, call.deadline - time.monotonic()))):
+        seconds = min(timeout, call.deadline - time.monotonic())
+        if not wait_in_slices(call.done, seconds, tick or (lambda: None)):
             call.deadline = 0
             if not self.token:
                 raise HoldfastError("unavailable", "The token function did not return in time.")
-            logger.warning("The token function did not return in time, so the last token stays in use")
+            warn_in_background("The token function did not return in time, so the last token stays in use")
         elif not self.token:
             raise HoldfastError("setup", f"The token function failed: {call.error}") from call.error
 
@@ -83,7 +84,7 @@ class Supplier:
         except BaseException as error:
             call.error = error
             if self.token:
-                logger.warning("The token function failed, so the last token stays in use: %s", error)
+                warn_in_background("The token function failed, so the last token stays in use: %s", error)
         left = self._expires_at - time.time()
         pause = max(_PAUSE_SECONDS_MIN, left * 2 / 3) if left > 0 else _EXPIRED_PAUSE_SECONDS
         self._refresh_at = time.time() + pause

@@ -11,12 +11,13 @@ import time
 from typing import Callable
 
 from ._classify import Reply, Unusable, Verdict, classify
+from ._concurrency import Tick
 from ._credentials import Credentials
 from ._endpoints import Addresses, explain_failure, without_prefix
 from ._errors import HoldfastError, Json
 from ._failover import Attempt, FailoverWatch
 from ._handshakes import Handshakes
-from ._http import Pool, Request, Tick
+from ._http import Pool, Request
 from ._identity import Cluster, Identity
 from ._routes import Routes
 from ._signals import reraise_if_from_handler
@@ -176,10 +177,12 @@ class Transport:
                 response = pool.send(base, tls, request._replace(headers=headers), tick)
             except ssl.SSLError:
                 self.credentials.expire()
+                if request.is_keepalive:
+                    self.credentials.maybe_load_in_background()
                 raise
             return classify(response, self._identity.cluster.id, has_prefix=base.count("/") > 2)
 
-        return self.credentials.authenticate(send)
+        return self.credentials.authenticate(send, tick if request.is_keepalive else None)
 
 
 def _create_permits() -> queue.SimpleQueue[None]:

@@ -72,10 +72,13 @@ def test_connections():
     """reuses its connections"""
     opened = []
     h.lock(A).acquire().release()
-    sys.addaudithook(lambda event, _: opened.append(event) if event == "socket.connect" else None)
+    sys.addaudithook(
+        lambda event, _: opened.append(threading.get_ident()) if event == "socket.connect" else None
+    )
     for _ in range(30):
         h.lock(A).acquire().release()
-    assert len(opened) < 10, len(opened)
+    # Other threads probe and poll, and do so more often on a slow machine.
+    assert opened.count(threading.get_ident()) < 10, opened
 
 
 async def test_many_waiters():
@@ -362,7 +365,7 @@ async def test_hook():
         await asyncio.gather(first, handle("second", max_hold=600))
     assert [kind for name, kind in events if name == "first"] == ["granted", "released"]
     assert [kind for name, kind in events if name == "second"] == ["waiting", "granted", "lost"]
-    assert f"{A} is lost: a test" in [record.getMessage() for record in records]
+    until(lambda: f"{A} is lost: a test" in [record.getMessage() for record in records])
 
 
 async def test_once():

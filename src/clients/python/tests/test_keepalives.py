@@ -1,8 +1,6 @@
 """Tests keepalives and their connections against scripted nodes."""
 
 import contextlib
-import http.server
-import json
 import math
 import socket
 import ssl
@@ -11,77 +9,15 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
+from mock_nodes import Handler, mock_cluster, renew, until
 
 from holdfast import HoldfastError, _events, _handshakes, _keepalive, _session
 from holdfast._claims import Claim
 from holdfast._http import Pool, Request
-from holdfast._nodes import Nodes, SessionNodes
+from holdfast._nodes import Nodes
 from holdfast._transport import Abandoned
 
 pytestmark = pytest.mark.pure
-
-
-class Handler(http.server.BaseHTTPRequestHandler):
-    protocol_version = "HTTP/1.1"
-    disable_nagle_algorithm = True
-
-    def do_POST(self):
-        node, status = self.server, 200
-        self.rfile.read(int(self.headers["content-length"]))
-        if "holdfast-pass-on" in self.headers:
-            node.renewals.append(self.connection)
-            status = node.status
-        if node.is_silent:
-            self.rfile.read()
-            return
-        grant = {"sessionRef": "s", "revision": 1, "leaseMs": 60_000, "renewAfterMs": 0}
-        body = json.dumps({**grant, "keepAliveNodes": node.size, "detail": "No leader."}).encode()
-        self.send_response_only(status)
-        self.send_header("holdfast-node", node.url)
-        self.send_header("content-length", str(len(body)))
-        for header in node.headers.items():
-            self.send_header(*header)
-        self.end_headers()
-        with contextlib.suppress(OSError):
-            self.wfile.write(body)
-
-
-class MockNode(http.server.ThreadingHTTPServer):
-    def __init__(self):
-        super().__init__(("127.0.0.1", 0), Handler)
-        self.url = f"http://127.0.0.1:{self.server_port}"
-        self.renewals = []  # The connection of each.
-        self.headers = {}
-        self.size, self.status, self.is_silent = 3, 200, False
-        threading.Thread(target=self.serve_forever, args=(0.02,), daemon=True).start()
-
-    def count_open(self):
-        return sum(each.fileno() >= 0 for each in set(self.renewals))
-
-
-@contextlib.contextmanager
-def mock_cluster(count):
-    mocks = [MockNode() for _ in range(count)]
-    nodes = Nodes([each.url for each in mocks], None, None, None)
-    nodes._discover_at = math.inf
-    yield nodes, mocks
-    nodes.close()
-    for each in mocks:
-        each.shutdown()
-        each.server_close()
-
-
-def until(condition):
-    deadline = time.monotonic() + 30
-    while not condition():
-        assert time.monotonic() < deadline, "the test hangs"
-        time.sleep(0.005)
-
-
-def renew(nodes, times=1, stop=lambda: False):
-    for _ in range(times):
-        assert SessionNodes(nodes).keep_alive("/v1/s:keepalive", {}, 60, stop, lambda *_: None)[0] == 200
-        until(lambda: not nodes._keepalives.get()._is_growing)
 
 
 def test_rotates_through_a_failure_without_a_new_connection():
