@@ -50,21 +50,22 @@ beforeAll(async () => {
 
 afterAll(() => shared.destroy());
 
-it.runIf(isFullRun && documented.every(({ features }) => features !== undefined))(
-  "the README's table of features matches what the drivers declare",
-  () => {
-    const rows = Object.entries(documentedFeatures).map(([feature, text]) => [
-      text,
-      ...documented.map(({ features }) => (features?.includes(feature as Feature) ? "yes" : "no")),
-    ]);
-    const table = [["Feature", ...documented.map(({ name }) => name)], ...rows].map(
-      (row) => `| ${row.join(" | ")} |`,
-    );
-    table.splice(1, 0, `|${"---|".repeat(documented.length + 1)}`);
+if (isFullRun)
+  it.runIf(documented.every(({ features }) => features !== undefined))(
+    "the README's table of features matches what the drivers declare",
+    () => {
+      const rows = Object.entries(documentedFeatures).map(([feature, text]) => [
+        text,
+        ...documented.map(({ features }) => (features?.includes(feature as Feature) ? "yes" : "no")),
+      ]);
+      const table = [["Feature", ...documented.map(({ name }) => name)], ...rows].map(
+        (row) => `| ${row.join(" | ")} |`,
+      );
+      table.splice(1, 0, `|${"---|".repeat(documented.length + 1)}`);
 
-    expect(readFileSync(new URL("README.md", import.meta.url), "utf8")).toContain(table.join("\n"));
-  },
-);
+      expect(readFileSync(new URL("README.md", import.meta.url), "utf8")).toContain(table.join("\n"));
+    },
+  );
 
 function testSeededBug(bug: SeededBug): void {
   it.concurrent(`a client that ${bug.name} fails`, async ({ expect: ownExpect }) => {
@@ -76,9 +77,10 @@ function testSeededBug(bug: SeededBug): void {
 }
 
 // These bugs show for a few seconds only, so they must not compete for the CPU with starting clusters.
-describe.runIf(isFullRun)("seeded bugs:", () => {
-  for (const bug of seededBugs.filter(({ hangs }) => !hangs)) testSeededBug(bug);
-});
+if (isFullRun)
+  describe("seeded bugs:", () => {
+    for (const bug of seededBugs.filter(({ hangs }) => !hangs)) testSeededBug(bug);
+  });
 
 /**
  * Moves neighbors far apart, by multiples of the golden ratio. In the order of the list, ten tests would start
