@@ -16,7 +16,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
 
     def do_POST(self):
         node, status = self.server, 200
-        self.rfile.read(int(self.headers["content-length"]))
+        self.body = json.loads(self.rfile.read(int(self.headers["content-length"])) or "{}")
         if "holdfast-pass-on" in self.headers:
             node.renewals.append(self.connection)
             status = node.status
@@ -25,8 +25,9 @@ class Handler(http.server.BaseHTTPRequestHandler):
             return
         grant = {"sessionRef": "s", "revision": 1, "leaseMs": 60_000, "renewAfterMs": 10}
         grant.update(state="held", fence=1, resources=[{"lock": "a"}])
+        grant.update(node.script(self) or {})
         body = json.dumps({**grant, "keepAliveNodes": node.size, "detail": "No leader."}).encode()
-        self.send_response_only(status)
+        self.send_response_only(grant.get("status", status))
         self.send_header("holdfast-node", node.url)
         self.send_header("content-length", str(len(body)))
         for header in node.headers.items():
@@ -36,7 +37,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
             self.wfile.write(body)
         node.responses += 1
 
-    do_DELETE = do_POST
+    do_GET = do_DELETE = do_POST
 
     def log_message(self, *_):
         pass
@@ -48,6 +49,7 @@ class MockNode(http.server.ThreadingHTTPServer):
         self.url = f"http://127.0.0.1:{self.server_port}"
         self.renewals = []  # The connection of each.
         self.responses = 0
+        self.script = lambda request: None  # May return more fields for the response, such as `status`.
         self.headers = {}
         self.size, self.status, self.is_silent = 3, 200, False
         threading.Thread(target=self.serve_forever, args=(0.02,), daemon=True).start()

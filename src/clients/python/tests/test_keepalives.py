@@ -148,7 +148,7 @@ def test_a_pending_keepalive_rarely_wakes_its_threads(monkeypatch):
 
 def test_discovery_uses_the_connection_of_keepalives(monkeypatch):
     used = []
-    monkeypatch.setattr(Handler, "do_GET", lambda h: (used.append(h.connection), h.do_POST()), raising=False)
+    monkeypatch.setattr(Handler, "do_GET", lambda h: (used.append(h.connection), h.do_POST()))
     with mock_cluster(1) as (nodes, [mock]):
         nodes.keep_alive(nodes.identity.cluster, "/", {}, 60, lambda: False, lambda *_: None)
         nodes._learn()

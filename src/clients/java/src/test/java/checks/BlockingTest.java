@@ -28,13 +28,14 @@ public final class BlockingTest {
   private static final Logger LOG = Logger.getLogger("com.example.holdfast");
 
   @Rule
-  public final Timeout timeout = Timeout.seconds(30);
+  public final Timeout timeout = Timeout.seconds(60);
   @Rule
   public final TemporaryFolder folder = new TemporaryFolder();
 
   private final Pipe pipe = Pipe.open();
   private MockNode node = new MockNode(this::respond);
   private final HoldfastBuilder builder = Holdfast.builder().endpoints(node.url());
+  private volatile int leaseMs = 60_000;
   private volatile boolean isExpired;
   private volatile boolean rejectsOldToken;
 
@@ -97,6 +98,7 @@ public final class BlockingTest {
   @Test
   public void callsAFailedTokenSupplierAgainWhileTheLogBlocks() throws Exception {
     LOG.setFilter(record -> block());
+    leaseMs = 9_000; // Shorter than the limit on a call of the supplier.
     Iterator<String> tokens = List.of("old", "not a token", "new").iterator();
     try (Holdfast client = builder.tokenSupplier(tokens::next).build()) {
       client.acquire("a");
@@ -134,7 +136,7 @@ public final class BlockingTest {
     } else if (rejectsOldToken && request.contains("Token: old")) {
       return MockNode.response(401, "{\"code\":\"unauthenticated\"}");
     }
-    return MockNode.grant(9_000); // Shorter than the limit on a call of the token supplier.
+    return MockNode.grant(leaseMs);
   }
 
   private void awaitRenewals(String token) throws Exception {

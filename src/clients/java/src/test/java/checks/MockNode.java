@@ -59,8 +59,8 @@ final class MockNode implements AutoCloseable {
 
   /** A response that opens or renews a session, or grants lock a or b. */
   static String grant(int leaseMs) {
-    String body = "{'sessionRef':'s','state':'held','fence':1,'resources':[{'lock':'a'},{'lock':'b'}],'clusterId':'c',"
-        + "'renewAfterMs':20,'leaseMs':" + leaseMs + "}";
+    String body = "{'sessionRef':'s','state':'held','fence':1,'clusterId':'c','renewAfterMs':20,"
+        + "'resources':[{'lock':'a'},{'lock':'a#once'},{'lock':'b'}],'leaseMs':" + leaseMs + "}";
     return response(200, body.replace('\'', '"'));
   }
 

@@ -16,6 +16,7 @@ final class SelfSigned {
   SelfSigned(Path folder) throws Exception {
     String options = "-genkeypair -alias n -keyalg EC -dname CN=n -ext san=ip:127.0.0.1 -keystore s -storepass secret";
     List<String> command = new ArrayList<>(List.of(options.split(" ")));
+    command.add("-J-XX:TieredStopAtLevel=1");
     command.add(0, Path.of(System.getProperty("java.home"), "bin", "keytool").toString());
     Checks.expect(0, new ProcessBuilder(command).directory(folder.toFile()).start().waitFor());
     KeyStore store = KeyStore.getInstance(folder.resolve("s").toFile(), "secret".toCharArray());

@@ -1,0 +1,144 @@
+package holdfast
+
+// Orders of events that a real cluster produces only by chance, against a scripted node.
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"maps"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+)
+
+// script maps the end of a path to a function that returns more fields for the response, such as "status".
+type script map[string]func(client *Client, body object) object
+
+// scriptedClient is granted every request. Its first claim is s_1, and it renews only when the test asks.
+func scriptedClient(t *testing.T, s script) *Client {
+	var client atomic.Pointer[Client]
+	node := httptest.NewServer(asNode(func(w http.ResponseWriter, r *http.Request) {
+		var body object
+		json.NewDecoder(r.Body).Decode(&body)
+		fields := object{
+			"status": 200, "sessionRef": "s", "leaseMs": 60_000, "renewAfterMs": 900_000, "state": "held", "resources": []object{{"lock": "a"}},
+		}
+		for suffix, respond := range s {
+			if strings.HasSuffix(r.URL.Path, suffix) {
+				maps.Copy(fields, respond(client.Load(), body))
+			}
+		}
+		w.WriteHeader(fields["status"].(int))
+		json.NewEncoder(w).Encode(fields)
+	}))
+	t.Cleanup(node.Close)
+	client.Store(newClient(t, Options{Endpoints: []string{node.URL}}))
+	return client.Load()
+}
+
+func advanceClock(client *Client, by time.Duration) {
+	client.clock.mutex.Lock()
+	defer client.clock.mutex.Unlock()
+	client.clock.missed += by
+}
+
+func mustRenew(t *testing.T, lock *Lock) response {
+	t.Helper()
+	renewal, err := lock.session.sendRenewal(background, 0)
+	check(t, err)
+	return renewal
+}
+
+func TestAloneCountsADeadlineFromTheRequest(t *testing.T) {
+	t.Parallel()
+	for _, grant := range []object{{"leaseMs": 100_000}, {"leaseMs": 900_000, "revokes": []object{{"claimId": "s_1", "leftMs": 100_000}}}} {
+		client := scriptedClient(t, script{":keepalive": func(client *Client, _ object) object {
+			advanceClock(client, 30*time.Second)
+			return grant
+		}})
+		lock := mustLock(t, client, "a")
+		mustRenew(t, lock)
+		advanceClock(client, 40*time.Second)
+		check(t, lock.Err())
+		advanceClock(client, 30*time.Second)
+		if !errors.Is(lock.Err(), ErrLost) {
+			t.Error("still held after", grant)
+		}
+	}
+}
+
+func TestAloneAcknowledgesAnEndedHoldOnlyAfterItsUnlock(t *testing.T) {
+	t.Parallel()
+	var isAcknowledged atomic.Bool
+	lock := mustLock(t, scriptedClient(t, script{":keepalive": func(_ *Client, body object) object {
+		isAcknowledged.CompareAndSwap(false, body["seen"] == 7.0)
+		return object{"revision": 9, "ended": []object{{"claimId": "s_1", "reason": "revoked", "revision": 7}}}
+	}}), "a")
+	if seen := lock.session.acknowledgeable(mustRenew(t, lock)); seen >= 7 {
+		t.Error("acknowledges revision", seen)
+	}
+	if err := lock.Unlock(); !errors.Is(err, ErrLost) {
+		t.Error(err)
+	}
+	until(isAcknowledged.Load)
+}
+
+func TestAloneRetriesAKeepAliveWithinItsCall(t *testing.T) {
+	t.Parallel()
+	var tries atomic.Int32
+	mustRenew(t, mustLock(t, scriptedClient(t, script{":keepalive": func(*Client, object) object {
+		if tries.Add(1) == 1 {
+			return object{"status": 503, "code": "no-leader"}
+		}
+		return nil
+	}}), "a"))
+}
+
+func TestAloneNeverLowersARecordedNumber(t *testing.T) {
+	t.Parallel()
+	var note atomic.Value
+	note.Store("7")
+	client := scriptedClient(t, script{
+		"/locks/a": func(*Client, object) object { return object{"note": note.Load()} },
+		":note":    func(_ *Client, body object) object { note.Store(body["note"]); return nil },
+	})
+	for _, number := range []int64{7, 8} {
+		ran, err := client.OnceNewer(background, "a", number, func(context.Context, *Lock) error { note.Store("9"); return nil })
+		if err != nil || ran != (number == 8) {
+			t.Error(number, ran, err)
+		}
+	}
+	if note.Load() != "9" {
+		t.Error(note.Load())
+	}
+}
+
+func TestAloneReleasesAfterALapse(t *testing.T) {
+	t.Parallel()
+	var isReleased atomic.Bool
+	client := scriptedClient(t, script{"/s_1": func(*Client, object) object { isReleased.Store(true); return nil }})
+	lock := mustLock(t, client, "a")
+	advanceClock(client, time.Minute)
+	if err := lock.Unlock(); !errors.Is(err, ErrLost) {
+		t.Error(err)
+	}
+	until(isReleased.Load)
+}
+
+func TestAloneWithdrawsAnAcquireThatIsCanceledInFlight(t *testing.T) {
+	t.Parallel()
+	ctx, cancel := context.WithCancel(background)
+	var isReleased atomic.Bool
+	client := scriptedClient(t, script{
+		"/v1/claims": func(*Client, object) object { cancel(); until(isReleased.Load); return nil },
+		"/s_1":       func(*Client, object) object { isReleased.Store(true); return nil },
+	})
+	if _, err := client.Lock(ctx, "a"); !errors.Is(err, context.Canceled) {
+		t.Error(err)
+	}
+	until(isReleased.Load)
+}

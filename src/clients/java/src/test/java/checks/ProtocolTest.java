@@ -1,0 +1,90 @@
+package checks;
+
+import static checks.Checks.expect;
+import static checks.Checks.expectThrows;
+import static checks.Checks.until;
+
+import com.example.holdfast.Hold;
+import com.example.holdfast.Holdfast;
+import com.example.holdfast.LockLostException;
+import com.example.holdfast.LockRequest;
+import java.util.List;
+import java.util.Queue;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentLinkedQueue;
+import java.util.concurrent.atomic.AtomicInteger;
+import java.util.concurrent.atomic.AtomicReference;
+import java.util.function.UnaryOperator;
+import org.junit.Rule;
+import org.junit.Test;
+import org.junit.rules.TemporaryFolder;
+import org.junit.rules.Timeout;
+
+/** Orders of events that a real cluster produces only by chance, against scripted servers. */
+public final class ProtocolTest {
+  private static final String GRANT = MockNode.grant(60_000);
+
+  @Rule
+  public final Timeout timeout = Timeout.seconds(60);
+  @Rule
+  public final TemporaryFolder folder = new TemporaryFolder();
+
+  @Test
+  public void countsADeadlineFromTheRequest() throws Exception {
+    CompletableFuture<String> slow = new CompletableFuture<>();
+    AtomicInteger renewals = new AtomicInteger();
+    UnaryOperator<String> script =
+        request -> !request.contains(":keepalive") ? GRANT : renewals.incrementAndGet() == 1 ? slow.join() : "";
+    try (MockNode node = new MockNode(script); Holdfast client = Holdfast.builder().endpoints(node.url()).build()) {
+      Hold hold = client.acquire("a");
+      until(() -> renewals.get() > 0);
+      Thread.sleep(600);
+
+      slow.complete(json(200, "{'leaseMs':60000,'revokes':[{'claimId':'s_1','leftMs':500}]}"));
+      until(() -> hold.revocation().isPresent() && renewals.get() > 1);
+
+      expect(false, hold.isValid());
+    }
+  }
+
+  @Test
+  public void notifiesANamedHoldersJobOfTheLossOfItsGuard() throws Exception {
+    AtomicReference<String> renewal = new AtomicReference<>(GRANT);
+    try (MockNode node = new MockNode(request -> request.contains(":keepalive") ? renewal.get() : GRANT);
+        Holdfast client = Holdfast.builder().endpoints(node.url()).as("deploy").build()) {
+      expectThrows(LockLostException.class, () -> client.once(LockRequest.of("a"), "key", hold -> {
+        // Only the guard's private session numbers its claims.
+        renewal.set(json(200, "{'renewAfterMs':20,'leaseMs':60000,'ended':[{'claimId':'s_1','reason':'revoked'}]}"));
+        hold.lost().get();
+      }));
+    }
+  }
+
+  @Test
+  public void retriesARejectedRelease() throws Exception {
+    Queue<Integer> statuses = new ConcurrentLinkedQueue<>(List.of(401, 429, 500, 200));
+    UnaryOperator<String> script =
+        request -> request.startsWith("DELETE /v1/claims") ? json(statuses.remove(), "{'code':'internal'}") : GRANT;
+    try (MockNode node = new MockNode(script); Holdfast client = Holdfast.builder().endpoints(node.url()).build()) {
+      client.acquire("a").close();
+      until(statuses::isEmpty);
+    }
+  }
+
+  @Test
+  public void hasARequestProxiedInsteadOfFollowingARedirectWithoutTls() throws Exception {
+    SelfSigned tls = new SelfSigned(folder.getRoot().toPath());
+    try (MockNode plain = new MockNode(request -> GRANT)) {
+      String redirect = json(307, "{}").replace(MockNode.NODE, MockNode.NODE + "Location: " + plain.url() + "\r\n");
+      try (MockNode node = new MockNode(tls, request -> request.contains("Holdfast-Pass-On") ? GRANT : redirect);
+          Holdfast client = Holdfast.builder().endpoints(node.url()).ca(tls.ca).build()) {
+        client.holders("a");
+        expect(List.of(), plain.requests);
+      }
+    }
+  }
+
+  private static String json(int status, String body) {
+    return MockNode.response(status, body.replace('\'', '"'));
+  }
+}
