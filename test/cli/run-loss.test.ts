@@ -99,6 +99,26 @@ describe("a run whose hold is about to end", () => {
     expect(SIGKILL - span.startMs).toBeLessThanOrEqual(19_500);
   });
 
+  it("resumes a stopped command, which could not otherwise handle TERM", async () => {
+    const run = await runToEnd(world, "run a --max-hold 2s", { workMs: 5_000 });
+
+    expect(Object.keys(run.command.signaledAtMs)).toEqual(["SIGTERM", "SIGCONT"]);
+  });
+
+  it.each([
+    ["does not postpone", "--max-hold 20s", 15_000, 19_500],
+    ["advances", "--max-hold 1m --grace 30s", 30_000, 30_000 + leaseMs],
+  ])("%s KILL if it also loses the lock, with %s", async (_, flags, lostMs, killMs) => {
+    const run = await startRun(world, `run a ${flags}`, stubborn);
+    const startedMs = world.nowMs;
+    await world.advance(lostMs);
+
+    await world.killSession("a");
+
+    expect(await world.until(run.ended)).toBe(90);
+    expect(run.command.signaledAtMs.SIGKILL).toBeLessThanOrEqual(startedMs + killMs);
+  });
+
   it("uses a revocation's grace period, and exits with 90", async () => {
     const run = await startRun(world, "run a --on-lost INT", stubborn);
     const revokedMs = world.nowMs;

@@ -30,6 +30,17 @@ describe("a job's record", () => {
     expect(await world.until(job)).toEqual({ ran: true, result: 1 });
   });
 
+  it("is not written if a named holder's job loses its guard lock", async () => {
+    const app = new VirtualApplication(world, { as: "ci" });
+    const job = app.holdfast.once("a", "monday", ({ signal }) => world.sleep(10_000, signal).catch(() => 0));
+    await world.advance(500);
+
+    await world.revoke("a%23once");
+
+    await expect(world.until(job)).rejects.toMatchObject({ reason: "revoked" });
+    expect([app.sent("note"), world.nowMs < 10_000]).toEqual([[], true]);
+  });
+
   it("is not retried if it is forbidden", async () => {
     const app = new VirtualApplication(world, {
       faults: failing("note", { status: 403, body: { code: "forbidden" } }),
@@ -85,6 +96,17 @@ describe("a step's report", () => {
 });
 
 describe("a release", () => {
+  it("follows a grant that has overtaken a shutdown, which another hold delays", async () => {
+    const { holdfast } = new VirtualApplication(world, {
+      onLock: (event) => void (event.name === "a" && event.kind === "granted" && holdfast.shutdown()),
+    });
+    await world.until(holdfast.lock("b"));
+
+    await expect(world.until(holdfast.lock("a"))).rejects.toMatchObject({ code: "closed" });
+
+    expect([(await world.lock("a")).state, (await world.lock("b")).state]).toEqual(["free", "held"]);
+  });
+
   it.each([...transient, [403, "forbidden"] as const])(
     "is retried after %d %s while another hold renews the session",
     async (status, code) => {
