@@ -59,6 +59,11 @@ export class TokenModel {
     return this.#createdAt.get(a) === this.#createdAt.get(b);
   }
 
+  /** True if the secret is known to be valid for every resource. */
+  coversAllNames(secret: string | undefined): boolean {
+    return this.#permissionsOf(secret).grants?.some(({ names }) => names === "*") === true;
+  }
+
   /** Marks the client's permissions as unknown because an update has started. */
   changing(client: string): void {
     this.#note(this.#current.get(client)?.secret, undefined);
