@@ -3,6 +3,8 @@
  * together with small stubs for the user's programs (`./report`, `./worker`, …). The recipes then run on
  * several simulated hosts against a real node. `pipelines.test.ts` covers the CI recipes.
  */
+
+import { execFileSync } from "node:child_process";
 import { chmodSync, existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { delimiter, join } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -395,7 +397,8 @@ describe("fenced writer recipe", () => {
     const leader = Number(linesOf(join(path, "slow/pid"))[0]);
     // Simulate a machine suspend by pausing the run and everything it started.
     slow.child.kill("SIGSTOP");
-    process.kill(-leader, "SIGSTOP");
+    const watchdog = execFileSync("pgrep", ["-P", String(slow.pid), "-f", "holdfast-watchdog"]);
+    for (const group of [Number(watchdog), leader]) process.kill(-group, "SIGSTOP");
 
     const next = await sh(path, "write.sh", environment).ended;
     // After resuming, the command continues before `holdfast run` can terminate it.
