@@ -283,8 +283,8 @@ func TestAloneChangesEndWithClose(t *testing.T) {
 	}
 }
 
+// Not parallel, because the other tests can use up its short deadline.
 func TestAloneHealth(t *testing.T) {
-	t.Parallel()
 	check(t, newClient(t, Options{}).Health(background))
 	leaderless := httptest.NewServer(asNode(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, `{"clusterId":"c"}`) }))
 	defer leaderless.Close()

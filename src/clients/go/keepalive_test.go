@@ -152,8 +152,8 @@ func TestAloneKeepsThreeCopiesUntilTheSessionEnds(t *testing.T) {
 	until(func() bool { return mocks[0].closed.Load() == 5 })
 }
 
+// Not parallel, because the other tests can use up its short deadline.
 func TestAloneClosesANodesIdleConnectionsAfterATimeout(t *testing.T) {
-	t.Parallel()
 	n, mocks := mockNodes(t, 2)
 	renewTimes(t, n, 1)
 	mocks[0].isSilent.Store(true)
