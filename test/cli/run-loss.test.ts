@@ -263,6 +263,8 @@ describe("the watchdog", () => {
     await world.advance(5_000);
     const deadlineMs = Number(run.sent("keepalive").at(-1)?.atMs) + leaseMs;
     const killAtMs = deadlineMs + 5_000;
+    const first = run.command.launch.termination;
+    expect(first.killAtMs - first.deadlineMs).toBe(5_000);
 
     run.machine.isPartitioned = true;
     await world.advance(500);

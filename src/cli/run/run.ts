@@ -11,6 +11,7 @@ import { commandEnvironment } from "./enclosing.ts";
 import { finish, reportKept } from "./finish.ts";
 import { Monitoring } from "./monitoring.ts";
 import { isDue, noteHoldOf } from "./once.ts";
+import { clipGrace } from "./plan.ts";
 import { checkCommand } from "./process/child.ts";
 import { captureStderr, type StderrTail } from "./process/stderr-tail.ts";
 import { ReleaseWatch } from "./release-watch.ts";
@@ -166,7 +167,7 @@ export class Run {
       signal: `SIG${plan.onLost}`,
       graceMs: plan.graceMs,
       deadlineMs,
-      killAtMs: deadlineMs,
+      killAtMs: deadlineMs + clipGrace(plan.graceMs, lockDelayMs),
     } as const;
     const group = await host.startChild({
       file,
