@@ -13,6 +13,14 @@ const features =
 let holdfast;
 let renewalThread;
 process.on("worker", (worker) => (renewalThread = worker));
+// The library unrefs the port on which the renewal thread reports.
+const hasThreadReported = new Promise((resolve) => {
+  const { unref } = MessagePort.prototype;
+  MessagePort.prototype.unref = function () {
+    if (this.listenerCount("message") > 0) this.on("message", (report) => report?.lease && resolve());
+    unref.call(this);
+  };
+});
 const holds = new Map();
 const controllers = new Map();
 
@@ -119,8 +127,8 @@ const operations = {
   revocation: ({ hold }) => ({ reason: holds.get(hold).revocation?.reason ?? null }),
   // The renewal thread exits unnoticed.
   async break() {
-    // The main thread renews until that thread has started. This rejection makes the client wait for one of its renewals.
-    await holdfast.lock([{ semaphore: "missing", permits: 1 }]).catch(() => undefined);
+    // Until then the main thread renews, and would simply continue.
+    await hasThreadReported;
     await renewalThread.removeAllListeners("exit").terminate();
   },
   repair: () => undefined,
