@@ -22,21 +22,25 @@ describe.runIf(isLinux)("a node", () => {
     for (const each of cluster.nodes) each.start(each === node ? { launcher } : { inProcess: true });
     if ((await cluster.leader()) !== node) await cluster.makeLeader(node);
     await log.block();
-    /** Causes a long `audit` line. */
-    const audit = async () =>
-      (await fetch(`${node.url}/v1/jobs/${"x".repeat(1_400)}`, { method: "DELETE" })).text();
+    /** Causes a long `audit` line. Returns false if the node has shed the request instead. */
+    const audit = async () => {
+      const response = await fetch(`${node.url}/v1/jobs/${"x".repeat(1_400)}`, { method: "DELETE" });
+      await response.text();
+      return response.status === 422;
+    };
     return { cluster, node, log, audit };
   }
 
   it("keeps serving behind a full pipe, and drops and counts the lines beyond its buffer", async () => {
     const { cluster, node, log, audit } = await startLeader("pipe", 1);
-    const lines = 3_200;
+    let lines = 0;
 
-    for (let i = 0; i < lines; i += 16) await Promise.all(Array.from({ length: 16 }, audit));
+    while (lines < 3_200)
+      lines += (await Promise.all(Array.from({ length: 16 }, audit))).filter(Boolean).length;
     expect(await holdfast(["run", "a", "--", "true"], cluster.urls)).toMatchObject({ code: 0 });
     log.unblock();
 
-    await expect.poll(() => /log-dropped leftOut=\d+\n/.test(log.text())).toBe(true);
+    await expect.poll(() => log.text().slice(-5_000)).toMatch(/log-dropped leftOut=\d+\n/);
     const written = log.text().split(" audit ").length - 1;
     expect(written).toBeLessThan(lines);
     expect(written + Number(/log-dropped leftOut=(\d+)/.exec(log.text())?.[1])).toBeGreaterThanOrEqual(lines);
