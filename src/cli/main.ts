@@ -9,7 +9,7 @@ import { version } from "./version.ts";
 
 /** Runs the CLI. `argv` excludes the program name. Never rejects. */
 export async function main(argv: readonly string[]): Promise<number> {
-  dropEmptyVariables();
+  cleanVariables();
   const format = outputFormatOf(argv, process.env);
   const output = createOutput(format);
   guardStreams(output);
@@ -54,9 +54,13 @@ function formatMissingCommand(help: string): string {
   return `missing command after ${group}\nSee: ${group} --help`;
 }
 
-/** Treats empty HOLDFAST_ variables as unset. */
-function dropEmptyVariables(): void {
-  for (const [name, value] of Object.entries(process.env)) {
-    if (name.startsWith("HOLDFAST_") && value === "") delete process.env[name];
+/** Removes the CR that a CRLF environment file leaves in HOLDFAST_ variables, and treats empty ones as unset. */
+function cleanVariables(): void {
+  for (const [name, given = ""] of Object.entries(process.env)) {
+    if (!name.startsWith("HOLDFAST_")) continue;
+    // A note is data from an enclosing run.
+    const value = name === "HOLDFAST_NOTE" ? given : given.replace(/\r$/, "");
+    if (value === "") delete process.env[name];
+    else if (value !== given) process.env[name] = value;
   }
 }

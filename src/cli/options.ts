@@ -71,7 +71,7 @@ export function integerRange(min: number, max: number): OptionSetup {
 }
 
 function durationArgument(text: string): number {
-  const ms = parseDuration(text);
+  const ms = parseDuration(text.trim());
   if (ms !== undefined) return ms;
   throw new InvalidArgumentError(
     "Expected a duration such as 250ms, 10s, 5m, 1h30m or 30d. A bare number means seconds.",

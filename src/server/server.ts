@@ -149,7 +149,8 @@ export async function startServer(options: ServerOptions): Promise<Server> {
     throw error;
   }
   const ports = { http: server.httpPort, peer: server.peerPort };
-  log("info", "listening", { ...ports, ...server.boundAddresses, data: directory.path });
+  const timeZoneRules = process.versions["tz"];
+  log("info", "listening", { ...ports, ...server.boundAddresses, data: directory.path, timeZoneRules });
   return server;
 }
 

@@ -85,7 +85,7 @@ describe("server", () => {
   test("runs a node with its data directory locked, and shuts down gracefully on SIGTERM but not SIGHUP", async () => {
     await run(nodeArgs("init"));
     const server = start([...nodeArgs("server"), "-o", "ndjson"]);
-    await server.waitForOutput("stderr", /"event":"listening"/);
+    await server.waitForOutput("stderr", /"event":"listening".*"timeZoneRules":"\d{4}/);
     await until(async () => (await fetch(`http://127.0.0.1:${base}/readyz`)).status === 200);
     expectFailure(await runExpectingFailure(nodeArgs("server")), 73, /is in use by another process/);
 

@@ -104,15 +104,18 @@ test("the docs contain exactly the expected recipe files", () => {
     "cron.mjs",
     "deploy.sh",
     "freeze.sh",
+    "full.sh",
     "import-daily.sh",
     "import-rows",
     "import.sh",
+    "incremental.sh",
     "mailer.sh",
     "newest.sh",
     "nightly.sh",
     "phone-test.sh",
     "setup.sh",
     "store.mjs",
+    "sync.sh",
     "thaw.sh",
     "tofu.sh",
     "where.sh",
@@ -136,7 +139,7 @@ function cronDirectory(name: string, standIns: Readonly<Record<string, string>>)
   const now = new Date();
   const script = (files().get("nightly.sh") ?? "")
     .replace("cron/nightly", `cron/${name}`)
-    .replace("'0 3 * * 1-5'", `'${now.getUTCMinutes()} ${now.getUTCHours()} * * *' --time-zone UTC --ttl 8s`);
+    .replace("'0 3 * * 1-5'", `'${now.getUTCMinutes()} ${now.getUTCHours()} * * *' --ttl 8s`);
   return directory(name, { ...standIns, "nightly.sh": script });
 }
 
@@ -186,6 +189,30 @@ test("cron recipe: work that outlives the report's shell finishes before the run
 
   expect(code).toBe(0);
   expect(linesOf(join(path, "backup"))).toEqual(["compressed"]);
+});
+
+test("cron recipe: two lines that share a lock both run, one after the other", async () => {
+  const path = directory("two-lines", { backup: gatedScript("gate") });
+  const lines = ["incremental.sh", "full.sh"].map((file) => sh(path, file).ended);
+  await until(async () => (await tools.lock("cron/backup"))["queueLength"] === 1);
+
+  writeFileSync(join(path, "gate"), "");
+
+  expect(await Promise.all(lines)).toMatchObject([{ code: 0 }, { code: 0 }]);
+  const log = linesOf(join(path, "log"));
+  expect([log.length, maxConcurrency(log)]).toEqual([4, 1]);
+});
+
+test("cron recipe: a frequent job's run gives up behind a stuck one", async () => {
+  const script = (files().get("sync.sh") ?? "").replace("-w 50s", "-w 1s");
+  const path = directory("frequent", { sync: gatedScript("gate"), "next.sh": script });
+  const stuck = sh(path, "sync.sh");
+  await until(() => linesOf(join(path, "log")).length === 1);
+
+  const next = await sh(path, "next.sh").ended;
+  writeFileSync(join(path, "gate"), "");
+
+  expect([next.code, (await stuck.ended).code]).toEqual([75, 0]);
 });
 
 test("import recipe: an interrupted import resumes from its checkpoint", async () => {

@@ -112,9 +112,7 @@ export const lockCommands: CommandTable = {
     },
     examples: {
       "holdfast run nightly/backup -n -- ./backup.sh --all": "prevent overlapping runs across all hosts",
-      "holdfast run nightly/backup --if-held skip --at-least 1m -- ./backup.sh":
-        "cron job that runs on only one host",
-      "holdfast run nightly/backup --schedule '0 3 * * *' --max-hold 2h -- ./backup.sh":
+      "holdfast run nightly/backup --schedule '0 3 * * *' --time-zone UTC --max-hold 2h -- ./backup.sh":
         "cron job installed on every host: succeeds once a day, even if a host dies mid-run",
       "holdfast run gpu --permits 1 --capacity 4 -- python3 train.py": "allow at most four concurrent runs",
       "holdfast run acct/1 --also acct/2 -- ./move-money": "acquire two locks atomically",

@@ -113,6 +113,8 @@ async function runUnder(
   try {
     const scheduled = await scheduledRunOf(options, host);
     plan = { ...planRun(options, words, argv), schedule: scheduled?.schedule };
+    for (const { code, message } of scheduled?.warnings ?? [])
+      report.warn(code, `warning: ${message}`, { lock: plan.name });
     const retryUntilMs = options.hasExplicitTimeout === true ? undefined : scheduled?.retryUntilMs;
     const timeout = Math.min(
       options.timeout,

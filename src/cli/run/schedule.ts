@@ -3,6 +3,7 @@ import { dueWithinMsDefault, overdueAfterMsMax, overdueAfterMsMin } from "../../
 import type { JobsView } from "../../api/types.ts";
 import { namesIn, viewOf } from "../../clients/typescript/values/index.ts";
 import { clockErrorOf, formatZoneConflict } from "../../server/schedules/host-errors.ts";
+import type { ScheduleWarning } from "../../server/schedules/schedule.ts";
 import { CliError, exitCodes, usageError } from "../exit-codes.ts";
 import type { HttpClient } from "../http-client.ts";
 import type { RunHost } from "./host.ts";
@@ -16,6 +17,7 @@ export interface ScheduledRun {
   readonly schedule: NonNullable<RunPlan["schedule"]>;
   /** The wall time until which to retry an unreachable cluster. */
   readonly retryUntilMs: number;
+  readonly warnings: readonly ScheduleWarning[];
 }
 
 const flags: Readonly<Record<string, string>> = {
@@ -26,13 +28,6 @@ const flags: Readonly<Record<string, string>> = {
 
 export function scheduleFlagOf(path: string): string {
   return flags[path] ?? path;
-}
-
-/** The result may not be the name of a zone. */
-function readHostZone({ TZ = "" }: NodeJS.ProcessEnv): string {
-  // Node.js ignores a POSIX rule such as `CET-1CEST`, and reports the system's zone. Every rule has a digit.
-  if (/\d/.test(TZ)) return TZ.replace(/^:?(posix\/)?/, "");
-  return Intl.DateTimeFormat().resolvedOptions().timeZone ?? "";
 }
 
 /** Returns undefined without `--schedule`. Throws a usage error. */
@@ -49,8 +44,9 @@ export async function scheduledRunOf(options: RunOptions, host: RunHost): Promis
   const dueWithinMs = Math.min(Math.max(dueWithin ?? maxHold, overdueAfterMsMin), overdueAfterMsMax);
   if (dueWithin !== undefined && dueWithin !== dueWithinMs)
     throw usageError("--due-within must be between 1s and 400d");
-  // Other runs start faster without this module.
-  const { parseSchedule } = await import("../../server/schedules/schedule.ts");
+  // Other runs start faster without these modules.
+  const { hostZoneWarningsOf, readHostZone } = await import("./host-zone.ts");
+  const { abbreviationWarningsOf, parseSchedule } = await import("../../server/schedules/schedule.ts");
   const parsed = parseSchedule(given, zone ?? readHostZone(host.process.env));
   if ("message" in parsed) {
     const why =
@@ -69,6 +65,11 @@ export async function scheduledRunOf(options: RunOptions, host: RunHost): Promis
       rerun: rerun === true,
     },
     retryUntilMs: Math.min(startedAtMs + dueWithinMs, parsed.occurrenceAt(startedAtMs).nextWallMs),
+    // The leader gets the canonical name, so it cannot warn of an abbreviation.
+    warnings:
+      zone === undefined
+        ? await hostZoneWarningsOf(host, parsed, startedAtMs)
+        : abbreviationWarningsOf(zone, timeZone),
   };
 }
 

@@ -23,6 +23,8 @@ export interface ScheduleError {
 }
 
 const earlyMsMax = 60_000;
+/** A scheduler may take this long to start a run. */
+export const punctualMsMax = 60_000;
 
 const nicknames: ReadonlyMap<string, string> = new Map([
   ["@hourly", "0 * * * *"],
@@ -41,7 +43,12 @@ const names = [
 
 const daysPerMonthMax = [31, 29, 31, 30, 31, 30, 31, 31, 30, 31, 30, 31];
 
-/** As in Vixie cron, a clock change neither skips nor repeats a job whose minute and hour have no wildcard. */
+const valuesPerField = [60, 24, 31, 12, 7];
+
+/** Node.js accepts these, but each has several meanings, or is often meant to include daylight saving time. */
+const ambiguousZones = /^(ACT|ART|ECT|[ABCEIMNPS]ST)$/i;
+
+/** A clock change neither skips nor repeats a job whose minute and hour have no wildcard or step. */
 const dialect = { mode: "5-part", sloppyRanges: true, fixedTimeRule: "no-wildcard" } as const;
 
 export function parseSchedule(given: string, zone: string): Schedule | ScheduleError {
@@ -50,9 +57,12 @@ export function parseSchedule(given: string, zone: string): Schedule | ScheduleE
   const expression = normalize(given);
   const message = syntaxErrorOf(expression) ?? valueErrorOf(expression);
   if (message !== undefined) return { field: "expression", message };
-  const timeZone = canonicalZoneOf(zone);
+  const timeZone = canonicalZoneOf(zone.trim());
   if (timeZone === undefined)
-    return { field: "timeZone", message: "must be an IANA time zone, such as Europe/Berlin or UTC" };
+    return {
+      field: "timeZone",
+      message: `must be an IANA time zone, such as Europe/Berlin or UTC, but is ${JSON.stringify(zone)}`,
+    };
   const cron = new Cron(expression, { ...dialect, timezone: timeZone });
   return { expression, timeZone, occurrenceAt: (startedWallMs) => occurrenceAt(cron, startedWallMs) };
 }
@@ -62,11 +72,40 @@ export function scheduleKeyOf(wallMs: number): string {
   return new Date(wallMs).toISOString().replace(".000", "");
 }
 
+export interface ScheduleWarning {
+  readonly code: string;
+  readonly message: string;
+}
+
+export function abbreviationWarningsOf(given: string, timeZone: string): readonly ScheduleWarning[] {
+  if (!ambiguousZones.test(given.trim())) return [];
+  const message = `the time zone ${given.trim()} is ambiguous, and was read as ${timeZone}. Use a full name, such as Europe/London.`;
+  return [{ code: "ambiguous-zone", message }];
+}
+
+/** Returns the zone's UTC offset at that time, such as `+0100`, or undefined if the zone is unknown. */
+export function utcOffsetOf(timeZone: string, wallMs: number): string | undefined {
+  if (canonicalZoneOf(timeZone) === undefined) return undefined;
+  const text = new Date(wallMs).toLocaleString("en", { timeZone, timeZoneName: "longOffset" });
+  return text.split("GMT")[1]?.replace(":", "") || "+0000";
+}
+
+/** Returns a time such as `2027-01-04 03:00`, which is the Swedish format. */
+export function localTimeOf(timeZone: string, wallMs: number): string {
+  return new Date(wallMs).toLocaleString("sv", { timeZone, dateStyle: "short", timeStyle: "short" });
+}
+
 function normalize(given: string): string {
-  const text = given.trim().toLowerCase().replace(/\s+/g, " ").replaceAll("?", "*");
-  return (
-    nicknames.get(text) ?? text.replace(/[a-z]{4,}/g, (word) => (isName(word) ? word.slice(0, 3) : word))
-  );
+  const text = given.trim().toLowerCase().replaceAll("?", "*");
+  return nicknames.get(text) ?? text.split(/\s+/).map(normalizeField).join(" ");
+}
+
+/** In cron, a step beyond the field's range selects only the first value. Croner would reject it. */
+function normalizeField(field: string, index: number): string {
+  const stepMax = valuesPerField[index] ?? Infinity;
+  return field
+    .replace(/[a-z]{4,}/g, (word) => (isName(word) ? word.slice(0, 3) : word))
+    .replace(/(?<=\/)\d+/g, (step) => (Number(step) > stepMax ? `${stepMax}` : step));
 }
 
 function isName(word: string): boolean {

@@ -13,6 +13,8 @@ describe("a schedule", () => {
     ["00\t03  * JAN Fri-SUN\r\n", "06T12:00", "2027-01-03T03:00"],
     ["0\u00a03 ? * Monday,tues", "06T12:00", "2027-01-05T03:00"],
     ["5-55/10 */2 * * *", "06T13:00", "2027-01-06T12:55"],
+    ["*/90 * * * *", "06T13:40", "2027-01-06T13:00"],
+    ["5-59/90 */48 * * 1-7/9", "06T13:40", "2027-01-04T00:05"],
     ["0 0 2 * mon", "03T12:00", "2027-01-02T00:00"],
     ["0 0 29 2 *", "03T12:00", "2024-02-29T00:00"],
     ["0 0 31 2 mon", "03T12:00", "2026-02-23T00:00"],
@@ -43,7 +45,7 @@ describe("a schedule", () => {
   });
 
   it("has one name for each time zone", () => {
-    expect(["Etc/UTC", "europe/berlin"].map((zone) => scheduleOf("@daily", zone).timeZone)).toEqual([
+    expect(["Etc/UTC", " europe/berlin\r"].map((zone) => scheduleOf("@daily", zone).timeZone)).toEqual([
       "UTC",
       "Europe/Berlin",
     ]);

@@ -21,6 +21,8 @@ export interface VirtualRunOptions {
   readonly faults?: Faults | undefined;
   readonly environment?: Launch["environment"];
   readonly isOnTerminal?: boolean;
+  /** The output of `date +%z`. */
+  readonly utcOffset?: string;
 }
 
 type RunEvent = Readonly<Record<string, unknown>>;
@@ -74,6 +76,7 @@ export class VirtualRun extends VirtualProcess {
       ...this.host,
       process: process as never,
       isOnTerminal: () => isOnTerminal,
+      readUtcOffset: async () => options.utcOffset,
       startChild: async (launch) => {
         const command = new VirtualCommand(world, this, launch, options);
         this.commands.push(command);

@@ -9,7 +9,13 @@ import type { Outcome } from "../../../../core/locks/outcomes.ts";
 import { attemptsVersion, jobsVersion } from "../../../../core/locks/versions.ts";
 import type { View } from "../../../node/contract.ts";
 import { clockErrorOf } from "../../../schedules/host-errors.ts";
-import { parseSchedule, scheduleKeyOf } from "../../../schedules/schedule.ts";
+import {
+  abbreviationWarningsOf,
+  localTimeOf,
+  parseSchedule,
+  punctualMsMax,
+  scheduleKeyOf,
+} from "../../../schedules/schedule.ts";
 import type { Exchange } from "../exchange.ts";
 import { jobView } from "../render/jobs.ts";
 import { problemForOutcome } from "../render/outcomes.ts";
@@ -61,7 +67,7 @@ export function startAttempt(exchange: Exchange<"start-attempt">): void {
         jobKey: scheduleKeyOf(schedule.wallMs),
         note: visibleNote(view.state, outcome.name ?? "")?.text ?? "",
       }),
-      warnings: [...warningsOf(command, given?.startedAtMs ?? 0, outcome, view)],
+      warnings: [...warningsOf(command, given, outcome, view)],
     } satisfies AttemptStartView);
   });
 }
@@ -88,7 +94,7 @@ function scheduledStartOf(
 
 function* warningsOf(
   { schedule, key, overdueAfterMs }: StartAttemptCommand,
-  startedAtMs: number,
+  given: StartAttemptBody["schedule"],
   { name, isDue, unmonitored, previous }: Outcome & { readonly kind: "attempt" },
   view: View,
 ): Iterable<AttemptStartView["warnings"][number]> {
@@ -97,14 +103,22 @@ function* warningsOf(
     const message = `${name} runs without monitoring: ${problemForOutcome(unmonitored, view).detail}`;
     yield { code: "unmonitored", message };
   }
-  if (schedule === undefined) return;
+  if (schedule === undefined || given === undefined) return;
+  const { timeZone, wallMs, isRerun } = schedule;
+  yield* abbreviationWarningsOf(given.timeZone, timeZone);
   const [from, to] = [previous ?? schedule, schedule].map((one) => `'${one.expression}' in ${one.timeZone}`);
   if (from !== to) {
-    const message = `the schedule of ${name} has changed from ${from} to ${to}. Use the same on every host.`;
+    const skip = isDue ? "" : " This run is skipped, because a success under the old schedule counts for it.";
+    const message = `the schedule of ${name} has changed from ${from} to ${to}.${skip} Use the same on every host. If these are two crontab lines, give each its own name, and let them share a second lock (--also).`;
     yield { code: "schedule-changed", message };
   }
-  if (!isDue && startedAtMs - schedule.wallMs > overdueAfterMs) {
-    const message = `${name} is skipped: it started long after its last scheduled time, ${key}, which is done. Check that the schedule and time zone match the scheduler's.`;
+  if (!isRerun && given.startedAtMs - wallMs > Math.max(overdueAfterMs, punctualMsMax)) {
+    const [started, scheduled] = [given.startedAtMs, wallMs].map((ms) => localTimeOf(timeZone, ms));
+    const message =
+      `${name} started at ${started} in ${timeZone}, long after its last scheduled time, ${scheduled}. ` +
+      `It ${isDue ? `runs with the key ${key}` : `is skipped, because ${key} is done`}. ` +
+      "If the scheduler started it on time, give Holdfast the scheduler's expression and time zone. " +
+      `If the zone is right but that local time is wrong, update the nodes' time zone rules (the leader has ${process.versions["tz"]}).`;
     yield { code: "late-start", message };
   }
 }
