@@ -18,6 +18,7 @@ type attempt struct {
 	id          string // Empty if nothing was announced, or the cluster is older than 0.6.0.
 	isConfirmed bool
 	isMonitored bool
+	isUnstarted bool     // The cluster has not accepted the schedule, so no work has run.
 	lease       *session // Only for a monitored step, which is lost if this session ends.
 }
 
@@ -32,12 +33,13 @@ func (a *attempt) start(ctx context.Context, l *Lock, j job) (response, error) {
 	if l.Err() != nil {
 		return started, l.Err()
 	} else if err != nil && j.schedule != nil {
+		a.isUnstarted = true
 		return started, err
 	} else if err != nil && a.isMonitored {
 		c.warn(ctx, "holdfast: the job "+l.name+" runs unmonitored", err)
 	}
 	for _, warning := range started.Warnings {
-		c.warn(ctx, "holdfast: "+warning.Message, errors.New(warning.Code))
+		c.warnVisibly(ctx, "holdfast: "+warning.Message, errors.New(warning.Code))
 	}
 	return started, nil
 }

@@ -59,12 +59,21 @@ func (c *Client) emit(ctx context.Context, event Event) {
 func (c *Client) recoverFromHook(ctx context.Context, hook string) {
 	if value := recover(); value != nil {
 		defer func() { _ = recover() }() // The log handler may be what panics.
-		logger := c.options.Logger
-		if logger == nil {
-			logger = slog.Default()
-		}
-		logger.ErrorContext(ctx, "holdfast: "+hook+" panicked", "panic", fmt.Sprint(value))
+		c.loggerOrDefault().ErrorContext(ctx, "holdfast: "+hook+" panicked", "panic", fmt.Sprint(value))
 	}
+}
+
+func (c *Client) loggerOrDefault() *slog.Logger {
+	if c.options.Logger == nil {
+		return slog.Default()
+	}
+	return c.options.Logger
+}
+
+// warnVisibly reports a mistake in a job's setup, even without Options.Logger.
+func (c *Client) warnVisibly(ctx context.Context, message string, err error) {
+	defer c.recoverFromHook(ctx, "Logger")
+	c.loggerOrDefault().WarnContext(ctx, message, "error", err)
 }
 
 func (c *Client) warn(ctx context.Context, message string, err error) {

@@ -62,7 +62,8 @@ type Options struct {
 	OnCall func(context.Context, CallEvent)
 	// OnState is called when the session enters jeopardy, recovers or is lost. The calls are made in order, on other goroutines.
 	OnState func(State)
-	// Logger receives lock events at debug level, and losses and retried failures as warnings. Default: no logging.
+	// Logger receives lock events at debug level, and losses and retried failures as warnings. By default, only the cluster's
+	// warnings about a job are logged, to slog.Default.
 	Logger *slog.Logger
 }
 

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"log"
 	"net"
 	"net/http"
 	"regexp"
@@ -83,6 +84,19 @@ func TestAScheduleRejectsAMinimumHold(t *testing.T) {
 	daily, work := Schedule{Expression: "@daily", TimeZone: "UTC"}, func(context.Context, *Lock) error { return nil }
 	if _, err := newClient(t, Options{}).OnceScheduled(background, t.Name(), daily, work, MinHold(time.Minute)); !hasCode(err, "invalid") {
 		t.Error(err)
+	}
+}
+
+// Not parallel, because it redirects the default logger.
+func TestAScheduleWarnsWithoutALogger(t *testing.T) {
+	var output bytes.Buffer
+	defer log.SetOutput(log.Writer())
+	log.SetOutput(&output)
+	daily, work := Schedule{Expression: "@daily", TimeZone: "BST"}, func(context.Context, *Lock) error { return nil }
+	_, err := newClient(t, Options{}).OnceScheduled(background, t.Name(), daily, work)
+	check(t, err)
+	if !strings.Contains(output.String(), "ambiguous-zone") {
+		t.Error(output.String())
 	}
 }
 

@@ -15,6 +15,17 @@ async function expectCalls(scene: Scene, client: Driver, expected: readonly stri
 
 export const measuring: readonly Scenario[] = [
   {
+    title: "measures an invalid schedule as rejected",
+    needs: ["measure", "outcomes"],
+    async run(scene) {
+      const { client } = await scene.client();
+
+      await client.send("work", { name: scene.name("never"), via: "once", schedule: "0 0 31 2 *" }).reply;
+
+      await expectCalls(scene, client, ["never rejected"]);
+    },
+  },
+  {
     title: "measures each finished call once, with its outcome",
     needs: ["measure"],
     async run(scene) {

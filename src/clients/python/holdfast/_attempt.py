@@ -11,7 +11,7 @@ from ._arguments import Target
 from ._claims import Claim
 from ._concurrency import submitted_at
 from ._errors import HoldfastError, Json, expect_success
-from ._events import logger
+from ._events import logger, outcome_without_grant, warn_visibly
 from ._loss import Loss
 from ._reports import start_job_seconds
 from ._runtime import Runtime
@@ -26,6 +26,7 @@ class Attempt:
     def __init__(self, session: Session, claim: Claim, target: Target) -> None:
         self.own_fields: Json = {}  # The ID, once the cluster has confirmed the start.
         self.error_fields: Json = {}
+        self.call_outcome: str | None = None  # Set if the cluster has not accepted the schedule.
         self._session, self._claim, self._target = session, claim, target
         self._id: str | None = None  # None if the cluster is older than 0.6.0.
         self._is_monitored = self._is_abandoned = False
@@ -40,6 +41,7 @@ class Attempt:
             started = self._announce(runtime, fields)
         except HoldfastError as error:
             if self._claim.loss is None and "schedule" in fields:
+                self.call_outcome = outcome_without_grant(error)
                 raise
             if self._claim.loss is None and self._is_monitored:
                 reason = "it requires nodes of 0.5.0 or later" if error.code == "not-found" else error
@@ -49,7 +51,7 @@ class Attempt:
             if self._is_abandoned:  # A cancelled task has not waited for this thread.
                 self.abandon()
         for warning in started.get("warnings", ()):
-            logger.warning("%s", warning["message"])
+            warn_visibly(warning["message"])
         return started
 
     def _announce(self, runtime: Runtime, fields: Json) -> Json:

@@ -16,7 +16,8 @@ from ._signals import reraise_if_from_handler
 E = TypeVar("E")
 
 logger = logging.getLogger("holdfast")
-logger.addHandler(logging.NullHandler())
+_null_handler = logging.NullHandler()
+logger.addHandler(_null_handler)
 _log_writer = PerProcess(lambda: Workers(1))
 
 
@@ -89,6 +90,14 @@ def emit_failed_wait(hooks: Hooks, failure: FailedWait) -> None:
             hooks.on_wait_failed(failure)
         except Exception:  # A broken hook must not keep the claim from being withdrawn.
             logger.exception("The on_wait_failed hook failed")
+
+
+def warn_visibly(message: str) -> None:
+    """Reports a mistake in a job's setup, on stderr if the application has not configured logging."""
+    logger.warning("%s", message)
+    is_configured = logger.handlers != [_null_handler] or logging.root.handlers
+    if not is_configured and logging.lastResort and logger.isEnabledFor(logging.WARNING):
+        logging.lastResort.handle(logging.makeLogRecord({"msg": f"holdfast: {message}"}))
 
 
 def warn_in_background(message: str, *arguments: object) -> None:

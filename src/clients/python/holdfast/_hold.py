@@ -507,6 +507,8 @@ class Release:
         self._hold._report_end(self._loss)
         if self._loss is not None:
             self._hold._report_call("lost")
+        elif self._hold._attempt is not None and self._hold._attempt.call_outcome is not None:
+            self._hold._report_call(self._hold._attempt.call_outcome)
         else:  # A block that releases its hold early has no outcome yet.
             outcome = (self._hold._outcome or {}).get("outcome", "acquired")
             self._hold._report_call(outcome if self._hold._interruption is None else "failed")

@@ -13,6 +13,8 @@ final class Attempt {
 
   /** The ID as a request's field, once the cluster has confirmed the start. */
   Map<String, String> ownFields = Map.of();
+  /** The cluster has not accepted the schedule, so no work has run. */
+  boolean hasStartFailed;
 
   private final Hold hold;
   private final Session session;
@@ -45,11 +47,13 @@ final class Attempt {
         ? announce(fields)
         : Response.unavailable("the cluster is older than 0.5.0", null);
     for (Json warning : response.body.list("warnings")) {
-      cluster.threads.warn(warning.string("message"), null);
+      // On this thread, because the process of a skipped job may exit at once.
+      Threads.log(System.Logger.Level.WARNING, warning.string("message"), null);
     }
     if (!response.isOk() && isMonitored && !isScheduled) {
       cluster.threads.warn("The job \"" + hold.request + "\" runs unmonitored", response.error());
     }
+    hasStartFailed = isScheduled && !response.isOk();
     return isScheduled ? response.orThrow() : response.body;
   }
 

@@ -45,7 +45,8 @@ final class WorkRun {
   }
 
   void end(Throwable error) {
-    hold.callOutcome = outcomeOf(phase, null, error).get("outcome");
+    hold.callOutcome =
+        attempt.hasStartFailed ? CallEvent.outcomeWithoutGrant(error) : outcomeOf(phase, null, error).get("outcome");
     if (lacksGuard) {
       return;
     }
