@@ -54,10 +54,7 @@ export interface Caller {
   readonly workload?: { readonly subject: string; readonly tokenName: string };
   /** Returns true if the caller's token has a live session. */
   readonly hasSession?: () => boolean;
-  /**
-   * Set in two cases: this node does not recognize the token, or it has just become leader and cannot yet
-   * rule out that the token was deleted.
-   */
+  /** Set if this node does not recognize the token, which may have just been created. */
   readonly isUnsure?: true;
   /** Set if this node does not recognize the token, but has not caught up since it started. */
   readonly isNodeBehind?: true;

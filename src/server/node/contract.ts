@@ -176,6 +176,8 @@ export interface HoldfastNode {
    * itself the leader.
    */
   notLeading(): NotLeading | undefined;
+  /** On a leader, calls `resume` in a later turn, once the node serves or its term has ended. */
+  afterTakeover(resume: () => void): void;
   /** Proposes a command. Calls `reply` exactly once. */
   propose(proposal: Proposal, reply: (reply: Reply<Outcome>) => void): void;
   /**

@@ -257,6 +257,10 @@ class Driver implements NodeDriver {
     return this.#leaderTerm?.isServing ?? false;
   }
 
+  afterTakeover(resume: () => void): void {
+    this.#currentLeaderTerm()?.afterTakeover(resume);
+  }
+
   propose(proposal: Proposal, callback: (reply: Reply<Outcome>) => void): void {
     const startMs = this.#host.monotonicMs();
     const reply = (result: Reply<Outcome>): void => {
@@ -498,6 +502,7 @@ class Driver implements NodeDriver {
     // the configurations known to Raft.
     if (output.trace.some(({ kind }) => kind === "configuration")) this.#recordConfiguration();
     this.#leaderTerm?.completeReads();
+    this.#leaderTerm?.maybeFinishTakeover();
   }
 
   /** No response depends on a follower's applying, and a batch costs far less than single entries. */

@@ -91,6 +91,7 @@ export class LeaderTerm {
     });
     this.#deps.requestTurn();
   });
+  readonly #afterTakeover: (() => void)[] = [];
   /** The total string length of the proposals that are not applied yet. */
   #pendingTextLength = 0;
   #isTimeProposed = false;
@@ -141,6 +142,19 @@ export class LeaderTerm {
     this.#queue.dropAll();
     this.#pending.dropAll();
     this.#attachments.endTerm(view);
+    for (const resume of this.#afterTakeover.splice(0)) resume();
+  }
+
+  afterTakeover(resume: () => void): void {
+    this.#afterTakeover.push(resume);
+  }
+
+  /** A version that is due comes first. Otherwise a new cluster would tell its first callers that it is too old. */
+  maybeFinishTakeover(): void {
+    if (this.#afterTakeover.length === 0 || !this.isServing) return;
+    this.#maybeRaiseVersion();
+    if (this.#isVersionProposed && this.#deps.logFullness() !== "exhausted") return;
+    for (const resume of this.#afterTakeover.splice(0)) resume();
   }
 
   // ---- requests -------------------------------------------------------------------------------------------
@@ -265,9 +279,9 @@ export class LeaderTerm {
     return this.#clock.stamp({
       monotonicMs: this.#host.monotonicMs(),
       lastStampMs: this.#raft.lastTime(),
-      // Stop the clock while the log is too full to accept any entry. Otherwise sessions would expire because
-      // they cannot be renewed.
-      mayRun: this.#raft.isQuorumFresh() && this.#deps.logFullness() !== "exhausted",
+      // Stop the clock until this leader serves, and while the log is too full to accept any entry. Otherwise
+      // sessions would expire because they cannot be renewed.
+      mayRun: this.#raft.isQuorumFresh() && this.#deps.logFullness() !== "exhausted" && this.isServing,
     });
   }
 
@@ -321,6 +335,7 @@ export class LeaderTerm {
     this.#queue.add({ kind: "raise-version", version: common }, () => {
       this.#isVersionProposed = false;
     });
+    this.#deps.requestTurn();
   }
 
   /**

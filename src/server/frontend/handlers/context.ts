@@ -7,6 +7,7 @@ import { defaultLimits, type ListenerLimits } from "../listener/limits.ts";
 import type { HttpServerOptions } from "./contract.ts";
 import type { HttpContext, HttpHost } from "./exchange.ts";
 import { HistorySearches } from "./history/searches.ts";
+import { LeaderGate } from "./leader-gate.ts";
 import { Admission } from "./load-shedding/admission.ts";
 import { KeepAliveNodes } from "./load-shedding/keepalive-nodes.ts";
 import { RequestQueue } from "./load-shedding/request-queue.ts";
@@ -37,6 +38,7 @@ export function createContext(
     requestQueue,
     inFlight: new LinkedList(),
     admission: new Admission(limits),
+    leaderGate: new LeaderGate(),
     failoverPolls: new FailoverPolls(after, options.connections),
     keepAliveNodes: new KeepAliveNodes(options.connections),
     scans: new SliceScheduler(() => performance.now(), after),

@@ -3,15 +3,15 @@
  * cluster members. Each transport finds the route (`targets.ts`) and identifies the caller (`authorize`). The
  * remaining steps are the same for all transports:
  *
- *     this cluster? ─▶ authorized? ─▶ valid? ─▶ node started? ─▶ admitted? ─▶ route handler ─▶ `respond`
+ *     this cluster? ─▶ authorized? ─▶ valid? ─▶ node started? ─▶ admitted? ─▶ leader gate ─▶ route handler
  */
 import { type RouteId, routeOf } from "../../../api/routes.ts";
 import { fairnessKeyOf } from "../listener/fair-share.ts";
 import { Exchange, type HttpRequest } from "./exchange.ts";
 import type { Dispatch, HandlerRequest, NodeRoute } from "./handler-request.ts";
 import { classOf } from "./load-shedding/admission.ts";
-import { notStarted, type Problem, wrongClusterProblem } from "./render/problems.ts";
-import { rejectAfterConfirmedRead } from "./request/authorize.ts";
+import { notStarted, type Problem, runGuarded, wrongClusterProblem } from "./render/problems.ts";
+import { authorize, rejectAfterConfirmedRead } from "./request/authorize.ts";
 import { handlers } from "./routes/table.ts";
 
 export const dispatch: Dispatch = (context, incoming) => {
@@ -33,32 +33,36 @@ export const dispatch: Dispatch = (context, incoming) => {
   const requestClass = classOf(match, request, node);
   const rejection = admission.takeSlot(requestClass, owner, connection);
   if (rejection !== undefined) return rejection;
-  const exchange = new Exchange(context, incoming, {
-    id: match.id,
-    node,
-    target,
-    param: match.param,
-    requestClass,
-  });
+  const route = { id: match.id, node, target, param: match.param, requestClass };
+  const exchange = new Exchange(context, incoming, route);
   exchange.onEnd(() => admission.releaseSlot(requestClass, owner, connection));
   if (handler !== undefined) exchange.guard(() => handler(exchange));
-  else if (needsConfirmedRead) confirmCaller(exchange, incoming);
+  else if (context.leaderGate.isClosed(node, match.id)) hold(exchange, incoming, owner);
+  else if (needsConfirmedRead) rejectAfterConfirmedRead(exchange, incoming.identify, match);
   else exchange.guard(() => handle(exchange, incoming));
   return undefined;
 };
 
-/**
- * Keepalives that waited for an election reach the new leader before it is sure of its tokens. They are served once
- * it is, because a retry costs time that their leases may not have. Other requests could overtake each other.
- */
-function confirmCaller(exchange: Exchange, incoming: HandlerRequest): void {
-  const { request, match, identify } = incoming;
-  const serve = (): void => {
-    const problem = validateForRoute(match.id, request);
-    if (problem === undefined) handle(exchange, incoming);
-    else exchange.problem(problem);
-  };
-  rejectAfterConfirmedRead(exchange, identify, match, match.id === "keep-alive" ? serve : undefined);
+/** Dispatches the request again when the gate opens, as if it had only just arrived. */
+function hold(exchange: Exchange, incoming: HandlerRequest, owner: string): void {
+  const { context, node, requestClass, routeId: id, target, param } = exchange;
+  const remove = context.leaderGate.hold(node, requestClass, owner, () =>
+    runGuarded(context.options, exchange.requestId, () => {
+      const problem = exchange.withdraw() ? dispatch(context, withCurrentCaller(incoming)) : undefined;
+      if (problem !== undefined)
+        new Exchange(context, incoming, { id, node, target, param }).problem(problem);
+    }),
+  );
+  if (remove === undefined)
+    exchange.reject("no-leader", "The new leader is still catching up. Retry shortly.");
+  else exchange.onEnd(remove);
+}
+
+/** Authorizes a request again, because this node's access tokens may have been out of date when it arrived. */
+export function withCurrentCaller(incoming: HandlerRequest): HandlerRequest {
+  const authorization = authorize(incoming.identify(), incoming.match);
+  incoming.onReauthorized?.(authorization);
+  return { ...incoming, authorization, request: { ...incoming.request, caller: authorization.caller } };
 }
 
 /** The request must have been validated, because the handler relies on the types of its route. */

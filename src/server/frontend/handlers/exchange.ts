@@ -7,7 +7,7 @@ import type { Readable } from "node:stream";
 import { type Caller, hasRole } from "../../../api/access.ts";
 import type { RequestClass, RouteId, RouteInputs } from "../../../api/routes.ts";
 import type { OldestView } from "../../../api/types.ts";
-import { InvariantError } from "../../../base/assert.ts";
+import { InvariantError, present } from "../../../base/assert.ts";
 import { LinkedList, type ListNode } from "../../../base/linked-list.ts";
 import type { Outcome } from "../../../core/locks/outcomes.ts";
 import type { Settings } from "../../../core/locks/settings.ts";
@@ -16,6 +16,7 @@ import { fairnessKeyOf, perClass } from "../listener/fair-share.ts";
 import type { ListenerLimits } from "../listener/limits.ts";
 import type { HttpServerOptions } from "./contract.ts";
 import type { HistorySearches } from "./history/searches.ts";
+import type { LeaderGate } from "./leader-gate.ts";
 import { type Admission, unreadBytesMax } from "./load-shedding/admission.ts";
 import type { KeepAliveNodes } from "./load-shedding/keepalive-nodes.ts";
 import type { RequestQueue } from "./load-shedding/request-queue.ts";
@@ -110,6 +111,7 @@ export interface HttpContext {
   readonly requestQueue: Pick<RequestQueue, "submit">;
   readonly inFlight: LinkedList<Exchange>;
   readonly admission: Admission;
+  readonly leaderGate: LeaderGate;
   readonly failoverPolls: FailoverPolls;
   readonly keepAliveNodes: KeepAliveNodes;
   readonly scans: SliceScheduler;
@@ -386,12 +388,7 @@ export class Exchange<Id extends RouteId = RouteId> {
       this.sendToLeader(notLeading);
       return undefined;
     }
-    const { settings } = this.node.staleView().state;
-    if (settings !== undefined) return settings;
-    throw new ProblemError({
-      code: "no-leader",
-      detail: "The cluster is still bootstrapping. Retry shortly.",
-    });
+    return present(this.node.staleView().state.settings, "the settings of a serving leader");
   }
 
   /**

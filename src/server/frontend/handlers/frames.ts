@@ -159,7 +159,8 @@ export class Frames {
     const { id } = match;
     const requestId = this.#idOf(n);
     const authorization = authorize(identify(), match);
-    const { caller, problem: rejection } = authorization;
+    const { problem: rejection } = authorization;
+    let { caller } = authorization;
     if (rejection !== undefined)
       audit(this.#context, match, { caller, from, status: errorEntry(rejection.code).status, requestId });
     const startedMs = this.#carrier.nowMs();
@@ -177,6 +178,9 @@ export class Frames {
       target,
       authorization,
       identify,
+      onReauthorized: (current) => {
+        caller = current.caller;
+      },
       connection: this.#inFlight,
       respond: (status, headers, text) => {
         this.#leaderUrl = status === 307 ? headers["holdfast-leader"] : undefined;

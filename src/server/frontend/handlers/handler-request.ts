@@ -27,6 +27,8 @@ export interface HandlerRequest {
   readonly authorization: Authorization;
   /** Identifies the caller. Called again if the caller appears to lack a permission. */
   readonly identify: () => Identified;
+  /** Receives the result that replaces `authorization`, for the audit log. */
+  readonly onReauthorized?: (authorization: Authorization) => void;
   /** The in-flight requests of the same connection. */
   readonly connection: ClientConnection;
   readonly respond: Respond;

@@ -28,7 +28,7 @@ import {
   routeOf,
 } from "../../../api/routes.ts";
 import { contextFor } from "../handlers/context.ts";
-import { dispatch, validateForRoute } from "../handlers/dispatch.ts";
+import { dispatch, validateForRoute, withCurrentCaller } from "../handlers/dispatch.ts";
 import { ClientConnection, type HttpContext, type HttpRequest } from "../handlers/exchange.ts";
 import type { HandlerRequest, NodeRoute } from "../handlers/handler-request.ts";
 import { classOf } from "../handlers/load-shedding/admission.ts";
@@ -64,8 +64,14 @@ import { problemOfError } from "./request-errors.ts";
 
 const targetKey = Symbol("target");
 const authorizationKey = Symbol("authorization");
+/** True if this node was the serving leader when it authorized the request, before it read the body. */
+const wasServingKey = Symbol("wasServing");
 
-type Message = IncomingMessage & { [targetKey]?: Target; [authorizationKey]?: Authorization };
+type Message = IncomingMessage & {
+  [targetKey]?: Target;
+  [authorizationKey]?: Authorization;
+  [wasServingKey]?: boolean;
+};
 
 const anonymous: Authorization = { caller: { grants: [] }, problem: undefined, needsConfirmedRead: false };
 
@@ -115,6 +121,7 @@ export function createApp(context: HttpContext, proxy?: LeaderProxy): FastifyIns
       handle() {
         const authorization = checkRequest(context, message, target, requestClass);
         message[authorizationKey] = authorization;
+        message[wasServingKey] = options.node()?.isServing === true;
         const problem = authorization.problem ?? reserveBody(context, requestClass, request, reply);
         if (problem === undefined) done();
         else sendProblem(context, problem, request, reply);
@@ -296,12 +303,16 @@ function serveNodeRoute(
   }
   const isLong = longRoutes.has(id);
   if (isLong) setIdleTimeout(socket, 0);
-  const incoming: HandlerRequest = {
+  const message: Message = request.raw;
+  const arrived: HandlerRequest = {
     request: httpRequest,
     match: match as HandlerRequest["match"],
     target,
     authorization: authorizationOf(request),
-    identify: () => identifyCaller(context.options, request.raw),
+    identify: () => identifyCaller(context.options, message),
+    onReauthorized: (current) => {
+      message[authorizationKey] = current;
+    },
     connection,
     respond: (status, headers, text) => {
       // Leave the idle timeout disabled while another request is in flight on this connection.
@@ -309,6 +320,8 @@ function serveNodeRoute(
       reply.code(status).headers(headers).send(text);
     },
   };
+  const hasTakenOver = !message[wasServingKey] && context.options.node()?.isServing === true;
+  const incoming = hasTakenOver ? withCurrentCaller(arrived) : arrived;
   const own = contextFor(context, socket);
   const reject = (problem: Problem): void => sendProblem(context, problem, request, reply);
   const problem = dispatch(

@@ -111,9 +111,7 @@ function mayConnect(
 /** Returns true if the connection's token has been deleted, or the connection now requires TLS. */
 function hasLostAccess(identified: Identified): boolean {
   if (isAwaitingKey(identified)) return false;
-  return (
-    "problem" in identified || (identified.caller.isUnsure === true && identified.caller.name === undefined)
-  );
+  return "problem" in identified || identified.caller.isUnsure === true;
 }
 
 /**

@@ -154,8 +154,6 @@ function identifyCached(options: GateOptions, { headers, socket }: Sender): Iden
     access.anonymous(),
     access.jwts?.revision,
     node?.staleView().state.tokens,
-    node?.notLeading() === undefined,
-    node?.isServing,
   ];
   const before = identityCache.get(socket);
   const isSame = before?.basis.every((value, i) => value === basis[i]) === true;
@@ -260,17 +258,7 @@ function callerWith(node: HoldfastNode, token: Token, id: string): Caller {
   const { name, expiresWallMs } = token;
   const realm = realmOf(token);
   const hasSession = (): boolean => (node.staleView().state.shares.get(realm)?.sessions ?? 0) > 0;
-  // A new leader may not have applied a token's deletion yet.
-  const isUnsure = node.notLeading() === undefined && !node.isServing;
-  return {
-    name,
-    id,
-    grants: grantsOf(token),
-    realm,
-    expiresWallMs,
-    hasSession,
-    ...(isUnsure && { isUnsure }),
-  };
+  return { name, id, grants: grantsOf(token), realm, expiresWallMs, hasSession };
 }
 
 /**

@@ -14,12 +14,11 @@ import { passOnHeader, queuedStatus } from "../../../api/frames.ts";
 import { isSessionId, pollMsMax } from "../../../api/names.ts";
 import { routeOf } from "../../../api/routes.ts";
 import type { RequestFrame } from "../../../api/schemas.ts";
-import { dispatch } from "../handlers/dispatch.ts";
+import { dispatch, withCurrentCaller } from "../handlers/dispatch.ts";
 import type { Exchange, HttpContext, RequestProxy } from "../handlers/exchange.ts";
 import type { HandlerRequest } from "../handlers/handler-request.ts";
 import { unappliedProblem } from "../handlers/render/outcomes.ts";
 import { badRequest, headersFor, type Problem, type ProblemFields } from "../handlers/render/problems.ts";
-import { authorize } from "../handlers/request/authorize.ts";
 import { generateId } from "../handlers/request/fields.ts";
 import { sendBackupFrom } from "../handlers/routes/backup.ts";
 import { upgradeRequired } from "../handlers/routes/connect.ts";
@@ -62,15 +61,8 @@ export class LeaderProxy {
       if (problem !== undefined) client.reject(problem);
     };
     // This node has become the leader, or it cannot reach one. Any request but a keepalive may now be redirected.
-    const serveLocally = (): void => {
-      const authorization = authorize(incoming.identify(), incoming.match);
-      redispatch({
-        ...incoming,
-        authorization,
-        request: { ...incoming.request, caller: authorization.caller },
-        proxy: isKeepAlive ? proxy : undefined,
-      });
-    };
+    const serveLocally = (): void =>
+      redispatch({ ...withCurrentCaller(incoming), proxy: isKeepAlive ? proxy : undefined });
     const handler = (exchange: Exchange): void => {
       if (isKeepAlive && !forwarding.canForward(holdUntilMs))
         return exchange.problem(unappliedProblem(context.options, { kind: "not-leader", leader: undefined }));

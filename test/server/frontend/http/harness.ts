@@ -110,6 +110,7 @@ export function delegate(node: HoldfastNode, overrides: Partial<HoldfastNode>): 
     clusterId: node.clusterId,
     changes: node.changes,
     notLeading: () => node.notLeading(),
+    afterTakeover: (resume) => node.afterTakeover(resume),
     propose: (proposal, reply) => node.propose(proposal, reply),
     keepAlive: (item, reply) => node.keepAlive(item, reply),
     read: (reply) => node.read(reply),
@@ -196,6 +197,7 @@ export function stubNode(
     changes: new Changes(0),
     // Acts as the leader by default, so that tests can send it proposals.
     notLeading: () => undefined,
+    afterTakeover: unexpected,
     propose: unexpected,
     keepAlive: unexpected,
     read: unexpected,

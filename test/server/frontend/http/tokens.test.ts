@@ -381,34 +381,13 @@ describe("a token", () => {
     expect((await send(first, "GET", "/v1/claims/waits-on?pollMs=0")).body["state"]).toBe("waiting");
   });
 
-  it("gets a retryable 503 from a new leader that is not serving yet", async () => {
-    let isServing = true;
-    const node = stubNode({
-      staleView: () => server.node.staleView(),
-      read: (reply) => reply({ kind: "confirmed", view: server.node.staleView() }),
-    });
-    Object.defineProperty(node, "isServing", { get: () => isServing });
-    const newLeader = await serve(node, { http: { access: () => securedAccess } });
-    const frames = await openFrames(newLeader.url, as(reader));
-    const seen = async (): Promise<readonly number[]> => [
-      (await newLeader.request("GET", "/v1/locks/public", undefined, as(reader))).status,
-      (await frames.request("GET", "/v1/locks/public")).status,
-    ];
-
-    expect(await seen()).toEqual([200, 200]);
-    isServing = false;
-    expect(await seen()).toEqual([503, 503]);
-    frames.socket.close();
-    await newLeader.server.close();
-  });
-
   it.each([
     ["is unchanged", 200, {}, undefined],
     ["is unchanged, but the body is invalid", 422, { seen: "x" }, undefined],
-    ["has other grants", 503, {}, "PUT"],
+    ["has other grants", 200, {}, "PUT"],
     ["was deleted", 401, {}, "DELETE"],
   ])("that %s gets %i for a keepalive once a new leader serves", async (_, status, body, method) => {
-    const path = `/v1/tokens/renews-${status}`;
+    const path = `/v1/tokens/renews-${status}-${method?.toLowerCase()}`;
     const grants = (names: string) => ({ grants: [{ role: "acquire", names }] });
     const token = String((await send(first, "PUT", path, grants("a/"))).body["token"]);
     const sessionId = await openSession(token);
@@ -417,7 +396,8 @@ describe("a token", () => {
     const node = stubNode({
       staleView: () => server.node.staleView(),
       keepAlive: (item, reply) => server.node.keepAlive(item, reply),
-      read: (reply) => (confirm = () => server.node.read(reply)),
+      read: (reply) => server.node.read(reply),
+      afterTakeover: (resume) => (confirm = resume),
     });
     Object.defineProperty(node, "isServing", { get: () => isServing });
     const newLeader = await serve(node, { http: { access: () => securedAccess } });

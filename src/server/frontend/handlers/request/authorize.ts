@@ -61,37 +61,25 @@ export function routeRejectionOf(
   const { isUnsure = false, realm } = caller;
   const lacking = missingPermission(caller, match);
   if (lacking === undefined && !(isUnsure && needsCluster)) return undefined;
-  const problem = isUnsure && realm === undefined ? unknownTokenOf(caller) : (lacking ?? tokensJustSynced);
+  const problem = isUnsure || lacking === undefined ? unknownTokenOf(caller) : lacking;
   return { problem, needsConfirmedRead: needsCluster && (isUnsure || realm !== undefined) };
 }
 
 /**
  * Rejects a request that failed authorization against possibly stale token data. Only the leader is sure to
  * have the latest tokens, so this rechecks the caller after a quorum has confirmed this node's leadership. On
- * a follower, the request is redirected instead. If the caller turns out to be authorized, it is told to retry,
- * unless its token is unchanged and there is a `serve` callback.
+ * a follower, the request is redirected instead. If the caller turns out to be authorized, it is told to retry.
  */
 export function rejectAfterConfirmedRead(
   exchange: Exchange,
   identify: () => Identified,
   match: Extract<RouteMatch, { kind: "route" }>,
-  serve?: () => void,
 ): void {
   exchange.readConfirmed(() => {
     const identified = identify();
     if ("problem" in identified) return exchange.problem(identified.problem);
-    const rejection = routeRejectionOf(identified.caller, match);
-    if (rejection === undefined && serve !== undefined && isSame(identified.caller, exchange.request.caller))
-      serve();
-    else exchange.problem(rejection?.problem ?? tokensJustSynced);
+    exchange.problem(routeRejectionOf(identified.caller, match)?.problem ?? tokensJustSynced);
   });
-}
-
-/** A handler sees the caller as it was first identified. */
-function isSame(a: Caller, b: Caller): boolean {
-  const rightsOf = ({ realm, grants, expiresWallMs }: Caller): string =>
-    JSON.stringify([realm, grants, expiresWallMs]);
-  return rightsOf(a) === rightsOf(b);
 }
 
 /**
