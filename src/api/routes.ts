@@ -96,6 +96,42 @@ export type GeneratedId = "sessionId" | "claimId";
  */
 export type RequestClass = "probe" | "renewal" | "release" | "record" | "batch" | "ordinary";
 
+/**
+ * The class of each lock machine command. Routes, batches, Redis requests and the leader's reserve all take it from
+ * here. `proposal-admission.ts` does not compile if a command is missing.
+ */
+export const commandClasses = {
+  "keep-alive": "renewal",
+  release: "release",
+  shrink: "release",
+  cancel: "release",
+  "close-session": "release",
+  "kill-session": "release",
+  "kill-gone-session": "release",
+  revoke: "release",
+  "end-hand-back": "release",
+  // Counts as an `acquire` if it adds a key.
+  "change-keys": "release",
+  "write-note": "record",
+  "report-job": "record",
+  "open-session": "ordinary",
+  acquire: "ordinary",
+  "start-attempt": "ordinary",
+  "start-job": "ordinary",
+  "remove-job": "ordinary",
+  "reserve-note": "ordinary",
+  "remove-notes": "ordinary",
+  "set-semaphore": "ordinary",
+  "delete-semaphore": "ordinary",
+  "set-settings": "ordinary",
+  "set-token": "ordinary",
+  "delete-token": "ordinary",
+  found: "ordinary",
+  "advance-time": "ordinary",
+  "forget-claims": "ordinary",
+  "raise-version": "ordinary",
+} as const satisfies Readonly<Record<string, RequestClass>>;
+
 export type RouteId = keyof typeof routes;
 
 /** The types of each route's query and body, once they are validated. */
@@ -115,7 +151,7 @@ export const routes = {
   "open-session": {
     method: "POST",
     needs: "acquire",
-    admission: "ordinary",
+    admission: commandClasses["open-session"],
     path: "/v1/sessions",
     query: noQuery,
     body: openSessionBody,
@@ -142,7 +178,7 @@ export const routes = {
   "keep-alive": {
     method: "POST",
     needs: "acquire",
-    admission: "renewal",
+    admission: commandClasses["keep-alive"],
     path: "/v1/sessions/{id}",
     verb: "keepalive",
     query: noQuery,
@@ -152,7 +188,7 @@ export const routes = {
   "close-session": {
     method: "DELETE",
     needs: "acquire",
-    admission: "release",
+    admission: commandClasses["close-session"],
     path: "/v1/sessions/{id}",
     query: noQuery,
     body: closeSessionBody,
@@ -161,7 +197,7 @@ export const routes = {
   "kill-session": {
     method: "POST",
     needs: "operate",
-    admission: "release",
+    admission: commandClasses["kill-session"],
     path: "/v1/sessions/{id}",
     verb: "kill",
     query: noQuery,
@@ -180,7 +216,7 @@ export const routes = {
   "acquire-lock": {
     method: "POST",
     needs: "acquire",
-    admission: "ordinary",
+    admission: commandClasses.acquire,
     path: "/v1/locks/{name}",
     verb: "acquire",
     query: noQuery,
@@ -241,7 +277,7 @@ export const routes = {
   "acquire-semaphore": {
     method: "POST",
     needs: "acquire",
-    admission: "ordinary",
+    admission: commandClasses.acquire,
     path: "/v1/semaphores/{name}",
     verb: "acquire",
     query: noQuery,
@@ -269,7 +305,7 @@ export const routes = {
   "set-semaphore": {
     method: "PUT",
     needs: "operate",
-    admission: "ordinary",
+    admission: commandClasses["set-semaphore"],
     path: "/v1/semaphores/{name}",
     query: noQuery,
     body: setSemaphoreBody,
@@ -278,7 +314,7 @@ export const routes = {
   "delete-semaphore": {
     method: "DELETE",
     needs: "operate",
-    admission: "ordinary",
+    admission: commandClasses["delete-semaphore"],
     path: "/v1/semaphores/{name}",
     query: noQuery,
     body: noBody,
@@ -287,7 +323,7 @@ export const routes = {
   claim: {
     method: "POST",
     needs: "acquire",
-    admission: "ordinary",
+    admission: commandClasses.acquire,
     path: "/v1/claims",
     query: noQuery,
     body: claimBody,
@@ -307,7 +343,7 @@ export const routes = {
   "release-claim": {
     method: "DELETE",
     needs: "acquire",
-    admission: "release",
+    admission: commandClasses.release,
     path: "/v1/claims/{id}",
     query: noQuery,
     body: releaseBody,
@@ -316,7 +352,7 @@ export const routes = {
   "shrink-claim": {
     method: "POST",
     needs: "acquire",
-    admission: "release",
+    admission: commandClasses.shrink,
     path: "/v1/claims/{id}",
     verb: "shrink",
     query: noQuery,
@@ -326,7 +362,7 @@ export const routes = {
   "write-note": {
     method: "POST",
     needs: "acquire",
-    admission: "record",
+    admission: commandClasses["write-note"],
     path: "/v1/claims/{id}",
     verb: "note",
     query: noQuery,
@@ -336,7 +372,7 @@ export const routes = {
   "reserve-note": {
     method: "POST",
     needs: "acquire",
-    admission: "ordinary",
+    admission: commandClasses["reserve-note"],
     path: "/v1/claims/{id}",
     verb: "reserve-note",
     query: noQuery,
@@ -355,7 +391,7 @@ export const routes = {
   "remove-notes": {
     method: "POST",
     needs: "operate",
-    admission: "ordinary",
+    admission: commandClasses["remove-notes"],
     path: "/v1/notes",
     verb: "remove",
     query: noQuery,
@@ -365,7 +401,7 @@ export const routes = {
   "start-attempt": {
     method: "POST",
     needs: "acquire",
-    admission: "ordinary",
+    admission: commandClasses["start-attempt"],
     path: "/v1/claims/{id}",
     verb: "start-attempt",
     query: noQuery,
@@ -375,7 +411,7 @@ export const routes = {
   "start-job": {
     method: "POST",
     needs: "acquire",
-    admission: "ordinary",
+    admission: commandClasses["start-job"],
     path: "/v1/claims/{id}",
     verb: "start-job",
     query: noQuery,
@@ -385,7 +421,7 @@ export const routes = {
   "report-job": {
     method: "POST",
     needs: "acquire",
-    admission: "record",
+    admission: commandClasses["report-job"],
     path: "/v1/claims/{id}",
     verb: "report",
     query: noQuery,
@@ -403,7 +439,7 @@ export const routes = {
   "remove-job": {
     method: "DELETE",
     needs: "operate",
-    admission: "ordinary",
+    admission: commandClasses["remove-job"],
     path: "/v1/jobs/{name}",
     query: noQuery,
     body: noBody,
@@ -412,7 +448,7 @@ export const routes = {
   "revoke-claim": {
     method: "POST",
     needs: "operate",
-    admission: "release",
+    admission: commandClasses.revoke,
     path: "/v1/claims/{id}",
     verb: "revoke",
     query: noQuery,
@@ -422,7 +458,7 @@ export const routes = {
   "end-hand-back": {
     method: "POST",
     needs: "operate",
-    admission: "release",
+    admission: commandClasses["end-hand-back"],
     path: "/v1/hand-backs/{name}",
     verb: "end",
     query: noQuery,
@@ -544,7 +580,7 @@ export const routes = {
   "put-settings": {
     method: "PUT",
     needs: "admin",
-    admission: "ordinary",
+    admission: commandClasses["set-settings"],
     path: "/v1/cluster/settings",
     query: noQuery,
     body: settingsBody,
@@ -561,7 +597,7 @@ export const routes = {
   "set-token": {
     method: "PUT",
     needs: "admin",
-    admission: "ordinary",
+    admission: commandClasses["set-token"],
     path: "/v1/tokens/{name}",
     query: noQuery,
     body: setTokenBody,
@@ -570,7 +606,7 @@ export const routes = {
   "delete-token": {
     method: "DELETE",
     needs: "admin",
-    admission: "ordinary",
+    admission: commandClasses["delete-token"],
     path: "/v1/tokens/{name}",
     query: noQuery,
     body: noBody,
@@ -579,7 +615,7 @@ export const routes = {
   "end-token-sessions": {
     method: "POST",
     needs: "admin",
-    admission: "release",
+    admission: commandClasses["kill-session"],
     path: "/v1/tokens/{name}",
     verb: "end-sessions",
     query: noQuery,

@@ -3,6 +3,7 @@
  * commands that free something, and for the record that work has finished: a job whose record is rejected runs
  * again. Records get only a part of the reserve, so that they cannot keep releases out.
  */
+import { commandClasses } from "../../api/routes.ts";
 import { attemptsOf, isOpen } from "../../core/locks/attempt-store.ts";
 import type { WriteNoteCommand } from "../../core/locks/commands.ts";
 import { noteNameOf } from "../../core/locks/note-store.ts";
@@ -15,18 +16,6 @@ export interface Load {
   readonly queued: number;
   readonly queuedMax: number;
 }
-
-/** The commands that only free something. The log regains capacity when claims and sessions end. */
-const releaseKinds: ReadonlySet<Proposal["kind"]> = new Set([
-  "release",
-  "shrink",
-  "cancel",
-  "close-session",
-  "kill-session",
-  "kill-gone-session",
-  "revoke",
-  "end-hand-back",
-]);
 
 /** The records' share of the queue's reserve. The rest fits all releases that a node admits. */
 const recordsShare = 0.15;
@@ -43,8 +32,9 @@ export class ProposalAdmission {
     const { isLogFull, queued, queuedMax } = load;
     if (!isLogFull && this.#records.size > 0) this.#records.clear();
     if (!isLogFull && queued < queuedMax) return undefined;
-    if (isRelease(proposal)) return queued < 2 * queuedMax ? undefined : "queue";
-    const key = recordKeyOf(state, proposal);
+    const commandClass = commandClasses[addsKeys(proposal) ? "acquire" : proposal.kind];
+    if (commandClass === "release") return queued < 2 * queuedMax ? undefined : "queue";
+    const key = commandClass === "record" ? recordKeyOf(state, proposal) : undefined;
     if (key === undefined) return isLogFull ? "log-full" : "queue";
     if (queued >= (1 + recordsShare) * queuedMax) return "queue";
     if (!isLogFull) return undefined;
@@ -53,10 +43,6 @@ export class ProposalAdmission {
     this.#records.set(key, count + 1);
     return undefined;
   }
-}
-
-function isRelease(proposal: Proposal): boolean {
-  return releaseKinds.has(proposal.kind) || (proposal.kind === "change-keys" && !addsKeys(proposal));
 }
 
 /** Identifies the hold and the kind of record. Returns undefined unless the proposal records finished work. */

@@ -1,10 +1,12 @@
 /** Assigns Redis requests to the classes of the admission policy (`admission.ts`). */
-import type { RequestClass } from "../../../api/routes.ts";
+import { commandClasses, type RequestClass } from "../../../api/routes.ts";
 import { valuesIn } from "./transaction.ts";
 
-const commandClasses: ReadonlyMap<string, RequestClass> = new Map([
-  ...["EXPIRE", "PEXPIRE", "EXPIREAT", "PEXPIREAT"].map((name) => [name, "renewal"] as const),
-  ...["DEL", "UNLINK", "DELEX", "DELIFEQ", "ZREM"].map((name) => [name, "release"] as const),
+const { "keep-alive": renewal, release, acquire } = commandClasses;
+
+const redisClasses: ReadonlyMap<string, RequestClass> = new Map([
+  ...["EXPIRE", "PEXPIRE", "EXPIREAT", "PEXPIREAT"].map((name) => [name, renewal] as const),
+  ...["DEL", "UNLINK", "DELEX", "DELIFEQ", "ZREM"].map((name) => [name, release] as const),
 ]);
 
 /**
@@ -18,5 +20,5 @@ export function classOfCommand(
   const name = (request[0] ?? "").toUpperCase();
   const key = request[name === "EVAL" || name === "EVALSHA" ? 3 : 1];
   const isByHolder = (): boolean => key !== undefined && holds(key, valuesIn(request));
-  return commandClasses.get(name) ?? (isByHolder() ? "renewal" : "ordinary");
+  return redisClasses.get(name) ?? (isByHolder() ? renewal : acquire);
 }

@@ -54,11 +54,23 @@ function hasReservedNote(node: HoldfastNode | undefined, encodedName: string): b
   return state.notes.get(noteNameOf(state, name))?.reserved !== undefined;
 }
 
+/** The route to which each operation of a batch is dispatched. */
+export const batchRoutes = {
+  acquire: "claim",
+  release: "release-claim",
+  keepalive: "keep-alive",
+  get: "get-claim",
+} as const;
+
+const reservedOperations: readonly unknown[] = Object.entries(batchRoutes)
+  .filter(([, id]) => routeOf(id).admission !== "ordinary")
+  .map(([op]) => op);
+
 /** A batch is let in if any of its operations would be. Each operation is then admitted by its own class. */
 function classOfBatch(body: unknown): RequestClass {
   const { operations } = (body ?? {}) as { readonly operations?: unknown };
   const isReserved = (operation: { readonly op?: unknown } | null): boolean =>
-    operation?.op === "keepalive" || operation?.op === "release";
+    reservedOperations.includes(operation?.op);
   return Array.isArray(operations) && operations.some(isReserved) ? "release" : "ordinary";
 }
 

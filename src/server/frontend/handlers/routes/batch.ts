@@ -8,7 +8,7 @@ import { LinkedList } from "../../../../base/linked-list.ts";
 import { fairnessKeyOf } from "../../listener/fair-share.ts";
 import { ClientConnection, type Exchange } from "../exchange.ts";
 import type { Dispatch, HandlerRequest } from "../handler-request.ts";
-import { classOf } from "../load-shedding/admission.ts";
+import { batchRoutes, classOf } from "../load-shedding/admission.ts";
 import type { RequestOrder } from "../load-shedding/request-queue.ts";
 import { ResponseBudget } from "../load-shedding/response-budget.ts";
 import {
@@ -22,12 +22,11 @@ import {
 import { authorize } from "../request/authorize.ts";
 
 type Operation = Readonly<Record<string, unknown>> & {
-  readonly op: "acquire" | "release" | "keepalive" | "get";
+  readonly op: keyof typeof batchRoutes;
 };
 
 /** The request that a batch operation translates to. */
 interface OperationRequest {
-  readonly id: HandlerRequest["match"]["id"];
   readonly param: string;
   readonly body?: object;
   readonly query?: object;
@@ -37,11 +36,11 @@ const translators: Readonly<Record<Operation["op"], (operation: Operation) => Op
   acquire(operation) {
     const { pollMs = 0, onDisconnect = "keep" } = operation;
     if (pollMs !== 0) throw badRequest("pollMs must be 0 in a batch.");
-    return { id: "claim", param: "", body: { ...operation, pollMs, onDisconnect } };
+    return { param: "", body: { ...operation, pollMs, onDisconnect } };
   },
-  release: ({ claimId, ...body }) => ({ id: "release-claim", param: String(claimId), body }),
-  keepalive: ({ sessionId, seen }) => ({ id: "keep-alive", param: String(sessionId), body: { seen } }),
-  get: ({ claimId }) => ({ id: "get-claim", param: String(claimId), query: { pollMs: "0" } }),
+  release: ({ claimId, ...body }) => ({ param: String(claimId), body }),
+  keepalive: ({ sessionId, seen }) => ({ param: String(sessionId), body: { seen } }),
+  get: ({ claimId }) => ({ param: String(claimId), query: { pollMs: "0" } }),
 };
 
 export function batch(exchange: Exchange<"batch">, dispatch: Dispatch): void {
@@ -136,7 +135,7 @@ class RunningBatch {
       this.#renewed.add(sessionId);
     }
     const translated = translators[op](operation);
-    const match = { kind: "route", id: translated.id, param: "" } as const;
+    const match = { kind: "route", id: batchRoutes[op], param: "" } as const;
     context.requestQueue.submit(classOf(match, request, this.#exchange.node), {
       owner: () => fairnessKeyOf(request.caller),
       order: this.#order,
@@ -152,11 +151,11 @@ class RunningBatch {
   /** Starts one operation. Returns a problem if it is rejected before reaching its handler. */
   #begin(
     op: Operation["op"],
-    { id, param, body = {}, query = {} }: OperationRequest,
+    { param, body = {}, query = {} }: OperationRequest,
     i: number,
   ): Problem | undefined {
     const { request, target } = this.#exchange;
-    const match: HandlerRequest["match"] = { kind: "route", id, param };
+    const match: HandlerRequest["match"] = { kind: "route", id: batchRoutes[op], param };
     const identified = { caller: request.caller };
     return this.#dispatch(this.#exchange.context, {
       request: {
