@@ -206,6 +206,9 @@ function createScriptedNode(self: ProxyNode, { scheduler, random }: ProxyCluster
       return self.term;
     },
     clusterId: "simulated",
+    get isServing() {
+      return notLeading() === undefined;
+    },
     notLeading,
     propose: write,
     keepAlive: write,

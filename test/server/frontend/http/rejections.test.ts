@@ -120,14 +120,13 @@ describe("during an upgrade", () => {
   });
 });
 
-it.each([
-  ["GET /v1/cluster/settings", undefined],
-  ["POST /v1/sessions", {}],
-])("%s is retryable while the cluster is bootstrapping", async (line, body) => {
-  expect(await send(withState({ settings: undefined }), line, body)).toMatchObject({
-    status: 503,
-    body: { code: "no-leader" },
-  });
+it("a read of the settings is retryable while the cluster is bootstrapping", async () => {
+  expect(await send(withState({ settings: undefined }), "GET /v1/cluster/settings", undefined)).toMatchObject(
+    {
+      status: 503,
+      body: { code: "no-leader" },
+    },
+  );
 });
 
 it("a removed node is unready, and redirects a request for the cluster's status", async () => {

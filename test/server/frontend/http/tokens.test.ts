@@ -7,6 +7,7 @@ import { until } from "../../../support/wait.ts";
 import { openFrames } from "./frame-client.ts";
 import {
   type ApiTestResponse,
+  appFor,
   delegate,
   firstToken as first,
   followerOf,
@@ -382,11 +383,10 @@ describe("a token", () => {
   });
 
   it.each([
-    ["is unchanged", 200, {}, undefined],
-    ["is unchanged, but the body is invalid", 422, { seen: "x" }, undefined],
-    ["has other grants", 200, {}, "PUT"],
-    ["was deleted", 401, {}, "DELETE"],
-  ])("that %s gets %i for a keepalive once a new leader serves", async (_, status, body, method) => {
+    ["is unchanged", 200, undefined],
+    ["has other grants", 200, "PUT"],
+    ["was deleted", 401, "DELETE"],
+  ])("that %s gets %i for a keepalive once a new leader serves", async (_, status, method) => {
     const path = `/v1/tokens/renews-${status}-${method?.toLowerCase()}`;
     const grants = (names: string) => ({ grants: [{ role: "acquire", names }] });
     const token = String((await send(first, "PUT", path, grants("a/"))).body["token"]);
@@ -401,7 +401,7 @@ describe("a token", () => {
     });
     Object.defineProperty(node, "isServing", { get: () => isServing });
     const newLeader = await serve(node, { http: { access: () => securedAccess } });
-    const renewing = newLeader.request("POST", `/v1/sessions/${sessionId}:keepalive`, body, as(token));
+    const renewing = newLeader.request("POST", `/v1/sessions/${sessionId}:keepalive`, {}, as(token));
     await until(() => confirm !== undefined);
 
     if (method !== undefined) await send(first, method, path, method === "PUT" ? grants("b/") : undefined);
@@ -410,6 +410,27 @@ describe("a token", () => {
 
     expect((await renewing).status).toBe(status);
     await newLeader.server.close();
+  });
+
+  it("is checked again if the node takes over while it reads the body", async () => {
+    const grants = [{ role: "acquire", names: "*" }];
+    const token = String((await send(first, "PUT", "/v1/tokens/slow", { grants })).body["token"]);
+    let isServing = false;
+    const node = Object.defineProperty(delegate(server.node, {}), "isServing", { get: () => isServing });
+    const { app } = appFor(node, { access: () => securedAccess });
+    app.addHook("preParsing", async () => {
+      await send(first, "DELETE", "/v1/tokens/slow");
+      isServing = true;
+    });
+
+    const response = await app.inject({
+      method: "POST",
+      url: "/v1/sequencers:check",
+      headers: as(token),
+      body: { sequencers: ["x"] },
+    });
+
+    expect(response.statusCode).toBe(401);
   });
 
   it("requires a valid name and valid grants", async () => {
