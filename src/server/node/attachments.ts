@@ -23,8 +23,8 @@ export class Attachments {
    */
   readonly #aborted = new Set<string>();
   /**
-   * Live claims created in this term that have not yet appeared in any response. Older claims are excluded,
-   * because a previous leader may have reported them.
+   * Live claims that have appeared in no response since this term created them, or found their waiter gone. Other
+   * claims are excluded, because a previous leader may have reported them.
    */
   readonly #unreported = new Set<string>();
   /**
@@ -32,7 +32,7 @@ export class Attachments {
    * claims are cancelled after the grace period.
    */
   readonly #unpolledSince = new SlotMap<string, { readonly claim: Claim; readonly since: number }>();
-  /** Claims whose last request was aborted before any response reported them. */
+  /** The unreported claims whose client is gone. */
   readonly #disconnected = new Set<string>();
   /**
    * True once the first entry of this leader term has been applied. Clients may have learned of older claims
@@ -145,10 +145,20 @@ export class Attachments {
       return undefined;
     }
     if (claim.state === "waiting") {
-      if (this.#unreported.has(claim.id)) this.#disconnected.add(claim.id);
+      this.#recordGone(claim);
       return { claimId: claim.id, fence: undefined };
     }
     return claim.state === "held" ? this.#cancelUnreported(claim) : undefined;
+  }
+
+  /**
+   * A waiter can be granted before its cancellation is applied. Earlier responses said only that it was waiting, so
+   * that grant is released too, unless the client returns first.
+   */
+  #recordGone({ id }: Claim): void {
+    if (!this.#hasTermStarted) return;
+    this.#unreported.add(id);
+    this.#disconnected.add(id);
   }
 
   /**
@@ -221,7 +231,9 @@ export class Attachments {
     for (const { id } of expired) this.#unpolledSince.delete(id);
     // Skip claims with a request in flight, which may be waiting for quorum confirmation before it starts to
     // poll. The grace period restarts when that request ends.
-    return expired.filter((claim) => !this.#hasRequestInFlight(claim));
+    const gone = expired.filter((claim) => !this.#hasRequestInFlight(claim));
+    for (const claim of gone) this.#recordGone(claim);
+    return gone;
   }
 
   /**

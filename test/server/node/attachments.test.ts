@@ -87,7 +87,7 @@ describe("a waiter that has disconnected", () => {
     expect(unpolledAt(100)).toEqual([]);
   });
 
-  it("gets a new grace period in a new term, and keeps its grant", () => {
+  it("gets a new grace period in a new term, after which it loses a grant", () => {
     attachments.leaveSession([claim()], 0);
     attachments.endTerm(view());
     attachments.recordNew(machine.changes);
@@ -97,7 +97,16 @@ describe("a waiter that has disconnected", () => {
     attachments.abandon(claim());
 
     expect([199, 200].map(unpolledAt)).toEqual([[], ["w"]]);
+    expect(grant()).toEqual(["w"]);
+  });
+
+  it("keeps a grant that an earlier leader may have reported", () => {
+    attachments.endTerm(view());
+    attachments.abandon(claim());
+
     expect(grant()).toEqual([]);
+    attachments.startTerm([], 0);
+    expect(attachments.abandon(claim())).toBeUndefined();
   });
 });
 

@@ -46,15 +46,21 @@ it("another session's waiter does not wait for the whole backlog", () => {
   expect(endedBefore).toBe(cancellationsInFlightMax + 1);
 });
 
-it("a waiter that is granted before its cancellation does not keep the lock", () => {
+it.each([
+  ["disconnects", ["abandon"]],
+  ["disconnects after a 202", ["recordResponded", "abandon"]],
+  ["stops polling", ["recordResponded"]],
+] as const)("a waiter that %s does not keep a lock that is granted before its cancellation", (_, steps) => {
   const { fixture } = leaderWithWaiters();
   fixture.acquire("s", "next", 600_000);
   fixture.settle();
-  for (const id of waiters) fixture.node.abandon(id);
+  fixture.isDiskSlow = true;
+  for (const step of steps) for (const id of waiters) fixture.node[step](id);
+  fixture.pass(1_100);
 
   fixture.release("s", "d");
   fixture.release("s", "c");
-  fixture.settle();
+  fixture.resumeDisk();
 
   expect(fixture.claimState("next")).toBe("held");
 });
