@@ -2,6 +2,7 @@
  * Decides whether this node can stop without taking the quorum with it (`GET /stopz`). The voters come from the
  * log, because a cluster file may be outdated. The result reserves nothing: two nodes may both be told to stop.
  */
+import { setTimeout as sleep } from "node:timers/promises";
 import { memberName } from "../base/identity.ts";
 import type { Logger } from "../base/logger.ts";
 import { isQuorum, isVoter, replicasOf } from "../core/raft/configuration.ts";
@@ -19,14 +20,16 @@ export interface StopCheckDeps {
   readonly log: Logger;
 }
 
-/** Callers need no access token, so they share one round of probes for this long. */
-const reuseMs = 500;
+/** Callers need no access token, so rounds of probes start at least this far apart. */
+const roundIntervalMs = 500;
 const logIntervalMs = 30_000;
 
 export class StopCheck {
   readonly #deps: StopCheckDeps;
   readonly #logLimit = new RateLimit(1, logIntervalMs);
-  #current: Promise<readonly string[]> | undefined;
+  /** Callers share a round only until it starts, because an earlier probe may have reached a node that has since stopped. */
+  #nextRound: Promise<readonly string[]> | undefined;
+  #nextRoundAtMs = 0;
 
   constructor(deps: StopCheckDeps) {
     this.#deps = deps;
@@ -34,12 +37,12 @@ export class StopCheck {
 
   /** Returns the reasons to keep running. The list is empty if the node can stop. */
   reasons(): Promise<readonly string[]> {
-    this.#current ??= this.#check().finally(() => {
-      setTimeout(() => {
-        this.#current = undefined;
-      }, reuseMs).unref();
+    this.#nextRound ??= sleep(Math.max(0, this.#nextRoundAtMs - performance.now())).then(() => {
+      this.#nextRound = undefined;
+      this.#nextRoundAtMs = performance.now() + roundIntervalMs;
+      return this.#check();
     });
-    return this.#current;
+    return this.#nextRound;
   }
 
   async #check(): Promise<readonly string[]> {

@@ -40,7 +40,7 @@ async function createCheck({ voters, outgoing, wished, unready = "", down = "" }
     log,
   });
   const { app } = appFor(undefined, { reasonsNotToStop: () => check.reasons() });
-  return { get: () => app.inject("/stopz"), log, probed, members };
+  return { get: () => app.inject("/stopz"), check, log, probed, members };
 }
 
 describe("/stopz", () => {
@@ -77,13 +77,22 @@ describe("/stopz", () => {
 
     members[1] = memberOf("b");
 
-    await expect.poll(async () => (await get()).statusCode).toBe(200);
+    expect((await get()).statusCode).toBe(200);
+  });
+
+  it("fails as soon as another voter has stopped", async () => {
+    const { get, members } = await createCheck({ voters: "abc" });
+    expect((await get()).statusCode).toBe(200);
+
+    members[1] = memberOf("b", { state: "down" });
+
+    expect((await get()).statusCode).toBe(503);
   });
 
   it("probes each voter once for concurrent requests", async () => {
-    const { get, probed } = await createCheck({ voters: "abc" });
+    const { check, probed } = await createCheck({ voters: "abc" });
 
-    await Promise.all([get(), get(), get()]);
+    await Promise.all([check.reasons(), check.reasons(), check.reasons()]);
 
     expect(probed.sort()).toEqual(["b", "c"]);
   });
