@@ -48,7 +48,7 @@ import { type MemoryBudgets, memoryBudgetsOf } from "./memory-budgets.ts";
 import type { createMetrics, Gauges, Metrics } from "./metrics/metrics.ts";
 import { createNode } from "./node/driver.ts";
 import type { NodeDriver, NodeHost } from "./node/host.ts";
-import { logMemory, memoryReportOf } from "./node/memory-report.ts";
+import { logMemory, memoryReportOf, warnOfSmallBudget } from "./node/memory-report.ts";
 import { entriesBeforeSnapshot } from "./node/snapshot-loader.ts";
 import { nodeLimitsOf, raftConfigOf } from "./node-options.ts";
 import { PeerExpiries } from "./peer-expiries.ts";
@@ -472,9 +472,17 @@ class RunningServer implements Server {
       urlOf: (member) => this.#urlOf(member),
       log,
     });
-    logMemory(log, memoryReportOf(start.state, this.#budgets));
+    warnOfSmallBudget(log, this.#budgets.totalBytes);
     this.#clockTimer = setInterval(() => this.#guard(() => this.#sendClock()), clockIntervalMs).unref();
-    const deliverTick = (): void => this.#guard(() => driver.tick());
+    let isMemoryLogged = false;
+    const deliverTick = (): void =>
+      this.#guard(() => {
+        driver.tick();
+        // Until the node has caught up, its state is only that of its snapshot.
+        if (isMemoryLogged || driver.status().stalenessMs === undefined) return;
+        isMemoryLogged = true;
+        logMemory(log, memoryReportOf(driver.staleView().state, this.#budgets));
+      });
     this.#ticker = setInterval(() => {
       // After a stall, drain the socket backlog first. Then deliver a single tick, regardless of how many
       // were missed.

@@ -31,7 +31,7 @@ async function fill(batch: () => Promise<Parameters<typeof overloadOf>[0]>): Pro
 
 it("a node whose memory budget is full accepts work again with more memory", async () => {
   const { cluster, node, cli, session } = await start(64);
-  expect(node.stderr).toContain("memory source=node.memoryBytes the state uses 0 MiB of 5.33 MiB");
+  await expect.poll(() => node.stderr).toMatch(/memory source=node.memoryBytes .* of 5.33 MiB/);
   expect(node.stderr).toContain("snapshots may not fit into 64 MiB");
   expect(await fill(() => session.acquire(250))).toBe("claims");
   expect(await cli("cluster status")).toMatch(
@@ -42,6 +42,7 @@ it("a node whose memory budget is full accepts work again with more memory", asy
   node.start(withMemory(512));
   await cluster.ready(node);
 
+  await expect.poll(() => node.stderr).toMatch(/the state uses [1-9][\d.]* MiB of 48 MiB/);
   await cli("run job -- true");
   expect(await cli("cluster status")).not.toContain("memory-full");
 });

@@ -65,8 +65,11 @@ export function logMemory(log: Logger, report: MemoryReport): void {
   const [used, max, total] = [report.usedBytes, report.usedBytesMax, totalBytes].map(formatMebibytes);
   const text = `the state uses ${used} of ${max}; the node may use ${total}`;
   log("info", "memory", { text, source, ...(report.usedBytes > 0 && { kinds, consumers }) });
+}
+
+export function warnOfSmallBudget(log: Logger, totalBytes: number): void {
   if (totalBytes >= totalBytesMin) return;
   log("warn", "warning", {
-    text: `snapshots may not fit into ${total}: give the node at least ${formatMebibytes(totalBytesMin)}`,
+    text: `snapshots may not fit into ${formatMebibytes(totalBytes)}: give the node at least ${formatMebibytes(totalBytesMin)}`,
   });
 }
