@@ -70,9 +70,6 @@ export type MemberProblem = keyof typeof memberProblems;
 
 export const memberProblemCodes = Object.keys(memberProblems) as readonly MemberProblem[];
 
-/** No lease depends on a wall clock, and the majority's clocks may be the wrong ones. */
-const rankedCodes = memberProblemCodes.filter((code) => code !== "clock-offset");
-
 export function isMemberProblem(code: string): code is MemberProblem {
   return Object.hasOwn(memberProblems, code);
 }
@@ -82,7 +79,7 @@ export function isMemberProblem(code: string): code is MemberProblem {
  * members are ordered by the worst problem that they do not share.
  */
 export function rankFor(problems: readonly MemberProblem[]): number {
-  return rankedCodes.reduce((rank, code) => 2 * rank + Number(problems.includes(code)), 0);
+  return memberProblemCodes.reduce((rank, code) => 2 * rank + Number(problems.includes(code)), 0);
 }
 
 /** Returns the problem and its remedy, as two or three sentences for an operator. */

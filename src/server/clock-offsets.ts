@@ -1,6 +1,6 @@
 /**
- * Compares this node's wall clock with the readings that the other members send. The result is only reported: no
- * lease and no election depends on it.
+ * Compares this node's wall clock with the readings that the other members send. No lease depends on the result,
+ * but a member whose clock differs yields leadership (`node/health.ts`).
  */
 import type { MemberProblem } from "../base/member-problems.ts";
 

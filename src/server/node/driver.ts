@@ -618,6 +618,7 @@ class Driver implements NodeDriver {
       attachments: this.#attachments,
       knownVersion: this.#knownVersion,
       logFullness: () => this.#logFullness(),
+      isQuorumFull: () => this.#health.isQuorumFull(),
       isSnapshotCurrent: () => this.#snapshots.isCurrent,
       requestTurn: () => this.#requestTurn(),
       notLeadingNow: () => this.#notLeadingNow(),

@@ -5,10 +5,10 @@
  */
 import { isMemberProblem, type MemberProblem, rankFor } from "../../base/member-problems.ts";
 import type { HealthReport } from "../../core/codec/message.ts";
-import { isQuorum, isVoter } from "../../core/raft/configuration.ts";
+import { isQuorum, isVoter, votersOf } from "../../core/raft/configuration.ts";
 import type { RaftConfig } from "../../core/raft/options.ts";
 import type { Raft } from "../../core/raft/raft.ts";
-import type { MemberId } from "../../core/raft/types.ts";
+import type { Configuration, MemberId } from "../../core/raft/types.ts";
 import { DiskMonitor } from "./disk-monitor.ts";
 import type { NodeEvent, NodeHost } from "./host.ts";
 
@@ -56,6 +56,8 @@ export class Health {
   #blockedTicks = 0;
   /** This node's problems as of its last report. */
   #reported: readonly MemberProblem[] = [];
+  /** When this node, as the leader, last found each follower silent while a voter was full. */
+  readonly #silentAtTick = new Map<MemberId, number>();
   readonly #reports = new Map<
     MemberId,
     { readonly problems: readonly MemberProblem[]; readonly atTick: number }
@@ -88,7 +90,7 @@ export class Health {
   }
 
   reportedBy(member: MemberId): readonly MemberProblem[] {
-    return this.#reports.get(member)?.problems ?? [];
+    return member === this.#deps.config.self ? this.#reported : (this.#reports.get(member)?.problems ?? []);
   }
 
   handleReport(from: MemberId, { problems }: HealthReport): void {
@@ -105,13 +107,66 @@ export class Health {
   }
 
   tick(): void {
-    const { config, broadcast, isLogBlocked } = this.#deps;
+    const { config, isLogBlocked } = this.#deps;
     this.disk.tick();
     this.#blockedTicks = isLogBlocked() ? this.#blockedTicks + 1 : 0;
-    if (++this.#ticks % config.electionTicks !== 0) return;
-    for (const [member, { atTick }] of this.#reports)
-      if (this.#ticks - atTick > reportTimeoutsMax * config.electionTicks) this.#reports.delete(member);
-    this.#checkConnections();
+    this.#recordSilence();
+    if (++this.#ticks % config.electionTicks === 0) {
+      for (const [member, { atTick }] of this.#reports)
+        if (this.#ticks - atTick > reportTimeoutsMax * config.electionTicks) this.#reports.delete(member);
+      this.#checkConnections();
+      this.#report();
+    } else if (this.#memoryProblems().includes("memory-full") !== this.#isFull(config.self)) {
+      // A leak could overfill this member before its next regular report.
+      this.#report();
+    }
+  }
+
+  /**
+   * Returns true if a voter's memory is full, and the responding voters with room are no quorum. A leader that is full
+   * itself needs no such limit, because its own budget applies.
+   */
+  isQuorumFull(): boolean {
+    const { config, raft } = this.#deps;
+    if (!this.#isAnyVoterFull() || this.#isFull(config.self)) return false;
+    const followers = raft.followers();
+    // A restarted member reports nothing at first, and then that it is behind, until it has rebuilt its state.
+    const hasRoom = (voter: MemberId): boolean =>
+      followers.some(({ member, silentTicks }) => member === voter && silentTicks !== undefined) &&
+      this.#ticks - (this.#silentAtTick.get(voter) ?? -Infinity) > 2 * config.electionTicks &&
+      !this.reportedBy(voter).includes("behind") &&
+      !this.#isFull(voter);
+    return !isQuorum(this.#configuration, (voter) => voter === config.self || hasRoom(voter));
+  }
+
+  #recordSilence(): void {
+    const { config, raft } = this.#deps;
+    if (!this.#isAnyVoterFull()) return;
+    for (const { member, silentTicks = 0 } of raft.followers())
+      if (silentTicks > config.electionTicks) this.#silentAtTick.set(member, this.#ticks);
+  }
+
+  #isAnyVoterFull(): boolean {
+    return this.#reports.size > 0 && votersOf(this.#configuration).some((voter) => this.#isFull(voter));
+  }
+
+  #isFull(member: MemberId): boolean {
+    return this.reportedBy(member).includes("memory-full");
+  }
+
+  get #configuration(): Configuration {
+    return this.#deps.raft.status().configuration.configuration;
+  }
+
+  #isConnected(voter: MemberId): boolean {
+    const { config, host } = this.#deps;
+    return (
+      voter === config.self || host.peers().some(({ member, connected }) => connected && member === voter)
+    );
+  }
+
+  #report(): void {
+    const { broadcast } = this.#deps;
     const problems = this.problems();
     if (problems.length > 0 || this.#reported.length > 0) broadcast({ kind: "health", problems });
     this.#reported = problems;
@@ -120,13 +175,13 @@ export class Health {
 
   /** Without any connection, a node cannot tell whether the fault is its own, and has no peer to report to. */
   #checkConnections(): void {
-    const { config, raft, host } = this.#deps;
-    const { configuration } = raft.status().configuration;
+    const { config, host } = this.#deps;
+    const configuration = this.#configuration;
     const peers = host.peers().filter(({ connected }) => connected);
-    const isConnected = (voter: MemberId): boolean =>
-      voter === config.self || peers.some(({ member }) => member === voter);
     const isIsolated =
-      peers.length > 0 && isVoter(configuration, config.self) && !isQuorum(configuration, isConnected);
+      peers.length > 0 &&
+      isVoter(configuration, config.self) &&
+      !isQuorum(configuration, (voter) => this.#isConnected(voter));
     const isUndialable = peers.length > 0 && peers.every(({ isOutboundOnly }) => isOutboundOnly);
     this.#isolatedChecks = isIsolated ? this.#isolatedChecks + 1 : 0;
     this.#undialableChecks = isUndialable ? this.#undialableChecks + 1 : 0;
@@ -134,8 +189,12 @@ export class Health {
 
   #updateRanks(): void {
     const { config, raft, isServing, doAllReportMemory } = this.#deps;
+    const hasCommonTime = (voter: MemberId): boolean =>
+      this.#isConnected(voter) && !this.reportedBy(voter).includes("clock-offset");
     const isComparable = (code: MemberProblem): boolean =>
-      doAllReportMemory() || memoryLevels.every(({ problem }) => problem !== code);
+      code === "clock-offset"
+        ? isQuorum(this.#configuration, hasCommonTime)
+        : doAllReportMemory() || memoryLevels.every(({ problem }) => problem !== code);
     const rankOf = (problems: readonly MemberProblem[]): number => rankFor(problems.filter(isComparable));
     const ranks = new Map(Array.from(this.#reports, ([member, { problems }]) => [member, rankOf(problems)]));
     // A serving leader falls behind only under load, which would follow leadership to the next member.

@@ -30,7 +30,16 @@ import {
 } from "./proposals.ts";
 import { Reads } from "./reads.ts";
 import { RoundTrips } from "./round-trips.ts";
-import { addedTextLength, exceedsBudget, exceedsTextLimit, forgetProposal } from "./state-budget.ts";
+import {
+  addedTextLength,
+  exceedsBudget,
+  exceedsQuorumBudget,
+  exceedsTextLimit,
+  forgetProposal,
+  type PendingLoad,
+  type QuorumBudget,
+  quorumBudgetOf,
+} from "./state-budget.ts";
 
 /** The parts of the node that outlive a term. */
 export interface LeaderTermDeps {
@@ -42,6 +51,7 @@ export interface LeaderTermDeps {
   /** The newest lock machine version that this node can apply. */
   readonly knownVersion: number;
   logFullness(): LogFullness;
+  isQuorumFull(): boolean;
   /** Returns true if the latest snapshot covers every applied entry. */
   isSnapshotCurrent(): boolean;
   requestTurn(): void;
@@ -99,6 +109,7 @@ export class LeaderTerm {
   #isVersionProposed = false;
   #isForgetProposed = false;
   #forgetCheckAt = 0;
+  #quorumBudget: QuorumBudget | undefined;
 
   /**
    * Must be called after Raft has reported that this member is the leader, because cluster time starts
@@ -179,8 +190,12 @@ export class LeaderTerm {
       )
     )
       return reply({ kind: "overloaded", reason: "notes" });
-    const pending = { count: this.#queue.size + this.#pending.size, textLength: this.#pendingTextLength };
-    if (exceedsBudget(this.#state, proposal, pending, this.#options.limits.stateBytes))
+    const pending = this.#pendingLoad();
+    const quorumBudget = this.#updateQuorumBudget();
+    if (
+      exceedsBudget(this.#state, proposal, pending, this.#options.limits.stateBytes) ||
+      (quorumBudget !== undefined && exceedsQuorumBudget(this.#state, proposal, pending, quorumBudget))
+    )
       return reply({ kind: "overloaded", reason: "claims" });
     this.#pendingTextLength += textLength;
     const waiter: ProposalCallback = (result) => {
@@ -191,6 +206,16 @@ export class LeaderTerm {
       this.#queue.addDeferred(proposal, waiter);
     else this.#queue.add(proposal, waiter);
     this.#deps.requestTurn();
+  }
+
+  #pendingLoad(): PendingLoad {
+    return { count: this.#queue.size + this.#pending.size, textLength: this.#pendingTextLength };
+  }
+
+  #updateQuorumBudget(): QuorumBudget | undefined {
+    if (this.#deps.isQuorumFull()) this.#quorumBudget ??= quorumBudgetOf(this.#state, this.#pendingLoad());
+    else this.#quorumBudget = undefined;
+    return this.#quorumBudget;
   }
 
   /** Queues a renewal. It is proposed on the next tick, or earlier together with any other entry. */
@@ -305,7 +330,8 @@ export class LeaderTerm {
   #maybeForgetClaims(now: number): void {
     if (this.#isForgetProposed || now < this.#forgetCheckAt || this.#deps.logFullness() === "exhausted")
       return;
-    const proposal = forgetProposal(this.#state, this.#options.limits.stateBytes);
+    const quorumBytes = this.#updateQuorumBudget()?.bytes ?? Infinity;
+    const proposal = forgetProposal(this.#state, Math.min(this.#options.limits.stateBytes, quorumBytes));
     if (proposal === undefined) {
       this.#forgetCheckAt = now + forgetRecheckMs;
       return;

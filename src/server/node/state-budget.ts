@@ -15,6 +15,7 @@ import {
   retainedBytes,
   tokenlessConsumer,
 } from "../../core/locks/memory-usage.ts";
+import { noteNameOf } from "../../core/locks/note-store.ts";
 import type { ReadableState } from "../../core/locks/records.ts";
 import { forgetClaimsVersion } from "../../core/locks/versions.ts";
 import type { Proposal } from "./contract.ts";
@@ -28,6 +29,14 @@ export interface PendingLoad {
   readonly textLength: number;
 }
 
+/** Members report that they are full, not their budgets. The state's size when a quorum ran out stands in for those. */
+export interface QuorumBudget {
+  readonly bytes: number;
+  readonly noteBytes: number;
+}
+
+/** How far all small consumers together may exceed a quorum's budget. New notes get as much again. */
+const quorumReserveShare = 1 / 10;
 /** Releasing frees no retained record, so if those could take the whole budget, no claim would ever fit again. */
 const retainedShareMax = 1 / 2;
 /** An access token may use this much of what all other consumers leave, so even several leaks leave some room. */
@@ -51,7 +60,12 @@ function keptBytes(state: ReadableState): number {
 
 /** Returns the used fraction of the limit that is closer to being reached. */
 export function fullnessOf(state: ReadableState, { stateBytes, textLength }: StateLimits): number {
-  return Math.max(usedBytes(state, stateBytes) / stateBytes, state.textLength / textLength);
+  // Notes alone can fill the budget only under a leader with more memory.
+  return Math.max(
+    usedBytes(state, stateBytes) / stateBytes,
+    state.noteBytes / stateBytes,
+    state.textLength / textLength,
+  );
 }
 
 /** A retry always fits. Pending proposals count as the caller's own, so that a burst cannot exceed its share. */
@@ -61,13 +75,45 @@ export function exceedsBudget(
   pending: PendingLoad,
   budgetBytes: number,
 ): boolean {
-  const pendingBytes = pending.count * recordBytes.unpackedClaim + 2 * pending.textLength;
+  const pendingBytes = bytesOf(pending);
   const used = usedBytes(state, budgetBytes) + pendingBytes;
   if (used < tokenShareMax * budgetBytes || !addsRecords(state, proposal)) return false;
   const consumer = proposerOf(state, proposal);
   const own = consumerBytes(state, consumer) + pendingBytes;
   const others = (own < smallShareMax * budgetBytes ? liveBytes(state) + pendingBytes : used) - own;
   return own >= shareOf(state, consumer) * (budgetBytes - others);
+}
+
+function bytesOf({ count, textLength }: PendingLoad): number {
+  return count * recordBytes.unpackedClaim + 2 * textLength;
+}
+
+export function quorumBudgetOf(state: ReadableState, pending: PendingLoad): QuorumBudget {
+  return { bytes: usedBytes(state, Infinity) + bytesOf(pending), noteBytes: state.noteBytes };
+}
+
+/** While a quorum is full, only small consumers may add records. */
+export function exceedsQuorumBudget(
+  state: ReadableState,
+  proposal: Proposal,
+  pending: PendingLoad,
+  budget: QuorumBudget,
+): boolean {
+  const isNote = addsNote(state, proposal);
+  if (!isNote && !addsRecords(state, proposal)) return false;
+  const own = consumerBytes(state, proposerOf(state, proposal)) + bytesOf(pending);
+  const excess = isNote
+    ? state.noteBytes - budget.noteBytes
+    : liveBytes(state) + budget.noteBytes - budget.bytes;
+  return own >= smallShareMax * budget.bytes || excess >= quorumReserveShare * budget.bytes;
+}
+
+/** A reservation creates the note, so the record that follows adds none. */
+function addsNote(state: ReadableState, proposal: Proposal): boolean {
+  const isScheduled = proposal.kind === "start-attempt" && proposal.schedule !== undefined;
+  if (!isScheduled && proposal.kind !== "write-note" && proposal.kind !== "reserve-note") return false;
+  const requested = state.claims.get(proposal.claimId)?.requested;
+  return requested?.every(({ name }) => !state.notes.has(noteNameOf(state, name))) === true;
 }
 
 /** `addedLength` is the string length of this proposal and of the pending ones. */
@@ -85,7 +131,7 @@ export function exceedsTextLimit(
 
 function proposerOf({ sessions }: ReadableState, proposal: Proposal): string {
   if (proposal.kind === "open-session") return proposal.realm ?? tokenlessConsumer;
-  if (proposal.kind !== "acquire") return redisConsumer;
+  if (!("sessionId" in proposal)) return redisConsumer;
   const session = sessions.get(proposal.sessionId);
   return session === undefined ? tokenlessConsumer : consumerOf(session);
 }

@@ -261,11 +261,15 @@ describe("a serving leader", () => {
     expect(fixture.node.status().problems).toEqual(["memory-full"]);
   });
 
-  it("does not step aside for its clock", () => {
+  it.each([
+    ["steps aside for its clock if a majority agrees on the time", true, ["leader-unfit"]],
+    ["stays if only one other clock contradicts its own", false, []],
+  ])("%s", (_, isThirdUp, events) => {
     const fixture = new DriverFixture(three).winElection();
+    fixture.peers = [peerOf("n2"), peerOf("n3", false, isThirdUp)];
     fixture.problems = ["clock-offset"];
 
-    expect(lead(fixture)).toEqual([]);
+    expect(lead(fixture)).toEqual(events);
   });
 
   it("does not step aside for being behind", () => {
