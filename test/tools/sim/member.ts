@@ -41,6 +41,7 @@ import type { PeerStatus } from "../../../src/server/transport/contract.ts";
 import { createTestNode } from "../../../src/testing/node.ts";
 import type { SimDisk } from "./disk.ts";
 import type { MemberJournal } from "./journals.ts";
+import type { MemberTraits } from "./plan.ts";
 import { type Recorder, Violation } from "./recorder.ts";
 import type { Scheduler } from "./scheduler.ts";
 
@@ -92,6 +93,7 @@ export interface MemberOptions {
   readonly wallOffsetMs: number;
   /** If true, the member has tiny limits and the real request queue. */
   readonly isOverloaded?: boolean;
+  readonly traits: MemberTraits;
   readonly logBytes: number;
   readonly logCacheBytes: number;
   readonly stateBytes: number;
@@ -255,8 +257,8 @@ export class SimMember {
         ...(this.#o.isOverloaded && { queuedProposals: 4 }),
         defersWaiters: true,
         deferredEntries: 64,
-        logBytes: this.#o.logBytes,
-        stateBytes: this.#o.stateBytes,
+        logBytes: this.#o.traits.logBytes ?? this.#o.logBytes,
+        stateBytes: this.#o.traits.stateBytes ?? this.#o.stateBytes,
         logCacheBytes: this.#o.logCacheBytes,
         snapshotEveryBytes: this.#o.snapshotEveryBytes,
         // Members may differ in how they make snapshots, but must write the same bytes.
@@ -278,6 +280,7 @@ export class SimMember {
         },
         probe: (member) => this.#o.probe(this, member),
         peers: () => this.#o.peers(this),
+        problems: () => (this.#o.traits.hasWrongClock ? ["clock-offset"] : []),
         trace: (event) => {
           if (event.kind === "snapshot-begun") this.snapshotSinceMs = scheduler.now;
           if (event.kind === "snapshot-made") this.snapshotSinceMs = undefined;
@@ -448,12 +451,15 @@ export class SimMember {
       randomHex: (bytes) =>
         Array.from({ length: bytes }, () => random.between(0, 255).toString(16).padStart(2, "0")).join(""),
     };
+    const { jobsMax, noteBytesMax } = this.#o.traits;
     const options: HttpServerOptions = {
       name: this.#o.name,
       node: () => this.#driver,
       starting: () => "starting",
       urlOf: (who) => allMembers.filter((one) => memberName(one) === memberName(who)).map(urlOf)[0],
       listen: { host: "", port: 0 },
+      ...(jobsMax !== undefined && { jobsMax }),
+      ...(noteBytesMax !== undefined && { noteBytesMax }),
       bodyBytes: 65_536,
       access: () => this.#o.access,
       batchBytes: 1_048_576,

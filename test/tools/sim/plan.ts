@@ -5,6 +5,16 @@
  */
 import { createPrng, type Prng } from "../../../src/base/prng.ts";
 
+/** What is true only on one member's host. Each limit replaces the plan's. */
+export interface MemberTraits {
+  readonly stateBytes?: number;
+  readonly logBytes?: number;
+  readonly jobsMax?: number;
+  readonly noteBytesMax?: number;
+  /** If true, the member reports `clock-offset`. */
+  readonly hasWrongClock?: boolean;
+}
+
 /** Plain data, so that the command line can override fields and the shrinker can reduce them. */
 export interface Plan {
   /** Runs only this component (`components.ts`), instead of a cluster. */
@@ -96,6 +106,8 @@ export interface Plan {
   readonly logCacheBytes: number;
   /** Each member's memory budget. Unlimited by default. */
   readonly stateBytes?: number;
+  /** How the members differ, by index. */
+  readonly traits?: readonly MemberTraits[];
   /** The whole state is hashed and checked once per this many entries. */
   readonly wholeEvery: number;
   /**
@@ -219,8 +231,9 @@ export function planOf(seed: number): Plan {
   const some = <T>(chance: number, value: T, otherwise: T): T => (random.chance(chance) ? value : otherwise);
   const isUpgraded = createPrng(seed, "upgrade").chance(0.15);
   const hasTokens = !isUpgraded && createPrng(seed, "tokens").chance(0.2);
-  const jobRunners = hasTokens ? 0 : jobRunnersOf(seed);
-  return {
+  const programs = libraryClientsOf(seed, basis.clients);
+  const jobRunners = hasTokens ? 0 : jobRunnersOf(seed, programs);
+  const plan: Plan = {
     ...common,
     members: random.pick([3, 3, 3, 3, 5, 5, 1]),
     ...membershipChangesOf(seed),
@@ -228,7 +241,7 @@ export function planOf(seed: number): Plan {
     hasTokens,
     // A seed never has both library clients and job runners. Both run the library, which is expensive to
     // simulate.
-    programs: jobRunners > 0 ? 0 : libraryClientsOf(seed, basis.clients),
+    programs: jobRunners > 0 ? 0 : programs,
     pipelines: hasTokens ? 0 : createPrng(seed, "pipelines").pick([0, 0, 2, 3]),
     jobRunners,
     redis: isUpgraded || hasTokens ? 0 : redisOf(seed),
@@ -249,6 +262,21 @@ export function planOf(seed: number): Plan {
     staysBroken: random.chance(0.4),
     faults: faultKinds.filter((kind) => random.chance(isSickness(kind) ? 0.1 : 0.3)),
   };
+  return { ...plan, ...inequalityOf(seed, plan) };
+}
+
+/** In 40% of eligible seeds, the members differ in their limits and clocks. In a fifth of those, some lack memory. */
+function inequalityOf(seed: number, { members, joiners, logBytes }: Plan): Partial<Plan> {
+  const random = createPrng(seed, "inequality");
+  if (!random.chance(0.4)) return {};
+  const lacksMemory = random.chance(0.2);
+  const traits = Array.from({ length: members + joiners }, () => ({
+    logBytes: logBytes * random.pick([1, 1, 4]),
+    jobsMax: random.pick([1, 1_000]),
+    hasWrongClock: random.chance(0.25),
+    ...(lacksMemory && { stateBytes: random.pick([25_000, 60_000, 1 << 30]) }),
+  }));
+  return { ...(lacksMemory && memoryPressurePlan), traits };
 }
 
 /** 20% of seeds change the membership. */
@@ -264,10 +292,11 @@ function libraryClientsOf(seed: number, clients: number): number {
   return random.chance(0.3) ? random.pick([random.between(1, clients), clients]) : 0;
 }
 
-/** 20% of eligible seeds have job runners. */
-function jobRunnersOf(seed: number): number {
+/** Over half of the eligible seeds have job runners. They displace library clients in only 20%. */
+function jobRunnersOf(seed: number, programs: number): number {
   const random = createPrng(seed, "job runners");
-  return random.chance(0.2) ? random.between(3, 5) : 0;
+  if (random.chance(0.2)) return random.between(3, 5);
+  return programs === 0 && random.chance(0.7) ? 2 : 0;
 }
 
 /** Half of the eligible seeds (a third of all seeds) have Redis clients. */
@@ -404,6 +433,7 @@ export const overloadedPlan: Partial<Plan> = {
 /** Overrides for a plan in which ended claims exceed the memory budget while their duplicates are in flight. */
 export const memoryPressurePlan: Partial<Plan> = {
   stateBytes: 60_000,
+  traits: [],
   strays: 0.3,
   // Raises the limit per session, so that it is pressure that forgets claims.
   ownIds: true,
@@ -422,6 +452,7 @@ export const memoryPressurePlan: Partial<Plan> = {
 export const overloadedMutantPlan: Partial<Plan> = {
   ...calmPlan(createPrng(1, "plan")),
   ...overloadedPlan,
+  traits: [],
   redis: 0,
 };
 
@@ -436,7 +467,8 @@ export function isCalm(plan: Plan): boolean {
 /** Returns true if nothing but a sickness can depose a healthy leader. */
 export function isOtherwiseCalm(plan: Plan): boolean {
   const { joiners, isUpgraded, loss, delayMax, diskMaxMs, staysBroken, faults } = plan;
-  // An upgrade restarts members, and a leader that is short of memory steps aside.
+  // An upgrade restarts members, and a leader that is short of memory or has a wrong clock steps aside.
+  if (plan.traits?.some(({ hasWrongClock }) => hasWrongClock)) return false;
   const isUndisturbed = joiners === 0 && !isUpgraded && !staysBroken && plan.stateBytes === undefined;
   return (
     isUndisturbed &&

@@ -70,6 +70,7 @@ export async function shrink(
   await attempt({ pools: 0 }, "no semaphores");
   await attempt({ redis: 0 }, "no Redis clients");
   await attempt({ pipelines: 0 }, "no pipelines");
+  await attempt({ traits: [] }, "equal members");
   await attempt({ jobRunners: 0 }, "no job runners");
   await attempt({ loss: 0, duplication: 0, reorder: false }, "a reliable network");
   await attempt({ delayMax: 0.5, diskMaxMs: 0.5 }, "constant latencies");

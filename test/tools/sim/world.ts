@@ -244,6 +244,7 @@ export class World implements FaultWorld {
           clockRate: 1 + (random.next() * 2 - 1) * this.#drift,
           wallOffsetMs: random.between(-86_400_000, 86_400_000),
           isOverloaded: this.plan.isOverloaded,
+          traits: this.plan.traits?.[allMembers.indexOf(id)] ?? {},
           logBytes: this.plan.logBytes,
           stateBytes: this.plan.stateBytes ?? Infinity,
           logCacheBytes: this.plan.logCacheBytes,
