@@ -102,10 +102,13 @@ class OldestClaims {
     if (claim.resources.some(isFirstOf)) this.#found.add(sinceOf(claim), claim.id);
   }
 
-  /** Returns the collected claims that are still in that state. */
+  /** Returns the collected claims that are still in that state. By now, an ID may belong to a new claim. */
   current({ claims }: ReadableState): readonly Claim[] {
     const found = [...new Set(this.#found.items())].flatMap((id) => claims.get(id) ?? []);
-    return found.filter(({ state }) => state === this.#state);
+    return found.filter(
+      ({ state, resources }) =>
+        state === this.#state && resources.some(({ resource }) => this.#wanted.isWanted(resource.name)),
+    );
   }
 }
 

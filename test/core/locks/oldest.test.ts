@@ -1,5 +1,6 @@
 import fc from "fast-check";
 import { expect, it } from "vitest";
+import { stepItems } from "../../../src/base/scan.ts";
 import { barrierEnd } from "../../../src/core/locks/barriers.ts";
 import { apply } from "../../../src/core/locks/machine.ts";
 import { delayedResources, oldestHolds, oldestWaits, sinceOf } from "../../../src/core/locks/oldest.ts";
@@ -119,4 +120,22 @@ it("the oldest hold is found although it is packed or moved while the scan pause
   expect(oldest(() => bench.release("s", "c2999"))).toBe("c0");
   for (let i = 2_998; i >= 0; i--) table.claim(`c${i}`);
   expect(oldest(() => pack(0))).toBe("c0");
+});
+
+it("omits a claim whose ID is reused for an unwanted name during the scan", () => {
+  const bench = new Bench({ rememberedClaims: 0 });
+  bench.checksEach = false;
+  bench.open("s");
+  for (const lock of ["wanted", "hidden"]) bench.acquire("s", lock, { lock });
+  bench.acquire("s", "reused", { lock: "wanted", waitMs: 1_000 });
+  for (let i = 0; i < stepItems; i++) bench.acquire("s", `w${i}`, { lock: "hidden", waitMs: 1_000 });
+  const scan = oldestWaits(bench.state, { count: 1, isWanted: (name) => name === "wanted" });
+  expect(scan.next().done).toBe(false);
+
+  bench.release("s", "reused");
+  bench.advance(1);
+  bench.acquire("s", "reused", { lock: "hidden", waitMs: 1_000 });
+
+  expect(bench.state.claims.get("reused")?.state).toBe("waiting");
+  expect(finishScan(scan).length).toBe(0);
 });

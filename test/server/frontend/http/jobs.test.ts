@@ -1,5 +1,6 @@
 /** Tests the routes of monitored jobs. The records themselves are tested in `test/core/locks/jobs.test.ts`. */
-import { afterAll, beforeAll, expect, it } from "vitest";
+import { Cron } from "croner";
+import { afterAll, beforeAll, expect, it, onTestFinished, vi } from "vitest";
 import type { JobsView } from "../../../../src/api/types.ts";
 import { firstToken as admin, type ServerFixture, securedAccess, startServer } from "./harness.ts";
 
@@ -93,4 +94,19 @@ it("marks a standby, and leaves it out of the longest waits", async () => {
 
   expect((await send(admin, "GET", "/v1/locks/leader")).body["queue"]).toMatchObject([{ standby: true }]);
   expect((await send(admin, "GET", "/v1/oldest")).body["waited"]).toMatchObject([{ lock: "queue" }]);
+});
+
+it("rejects a schedule for which the cron library finds no time", async () => {
+  const nextRun = vi.spyOn(Cron.prototype, "nextRun").mockReturnValue(null);
+  onTestFinished(() => nextRun.mockRestore());
+  const schedule = { expression: "0 3 * * *", timeZone: "UTC", startedAtMs: Date.now() };
+  const id = "0123456789abcdef";
+
+  const response = await send(admin, "POST", "/v1/claims/c:start-attempt", {
+    sessionId: id,
+    attemptId: id,
+    schedule,
+  });
+
+  expect(response).toMatchObject({ status: 422, body: { errors: [{ path: "/schedule/expression" }] } });
 });

@@ -82,14 +82,19 @@ function scheduledStartOf(
   const clockError = clockErrorOf(startedAtMs, Date.now());
   if (clockError !== undefined) throw invalid("/schedule/startedAtMs", clockError);
   const { expression, timeZone } = schedule;
-  return {
-    expression,
-    timeZone,
-    ...schedule.occurrenceAt(startedAtMs),
-    isZoneDefaulted,
-    isRerun,
-    noteBytesMax,
-  };
+  try {
+    return {
+      expression,
+      timeZone,
+      ...schedule.occurrenceAt(startedAtMs),
+      isZoneDefaulted,
+      isRerun,
+      noteBytesMax,
+    };
+  } catch {
+    // Whatever the cron library makes of a caller's input must not stop the node.
+    throw invalid("/schedule/expression", "has no scheduled time before or after this start");
+  }
 }
 
 function* warningsOf(
