@@ -14,7 +14,7 @@ import { Cleanup } from "../run/cleanup.ts";
 import { readEnclosing } from "../run/enclosing.ts";
 import { processHost, type RunHost } from "../run/host.ts";
 import { exitCodeBeforeStart, planRun, type RunOptions, type RunPlan } from "../run/plan.ts";
-import { createRunReport } from "../run/report.ts";
+import { createRunReport, withOverloadNotice } from "../run/report.ts";
 import { Run } from "../run/run.ts";
 import { scheduledRunOf } from "../run/schedule.ts";
 import { signalExitCode, watchRunSignals } from "../signals.ts";
@@ -123,13 +123,14 @@ async function runUnder(
     // Cron would mail the notice from every host.
     const isQuiet = (plan.once ?? scheduled) !== undefined && !stderr.isTTY && !report.isVerbose;
     const { note } = createOutput(options.output ?? "text", stderr);
+    const notify: typeof note = (event, text) => {
+      if (!isQuiet && !isBackedUp(stderr)) note(event, text);
+    };
     const client = connect({ ...options, timeout }, undefined, {
       // A cluster that the user has named may be restarting. At the default endpoints, there probably is none.
       ...((options.endpoint ?? scheduled) && { usesFullTimeout: true }),
-      host,
-      note: (event, text) => {
-        if (!isQuiet && !isBackedUp(stderr)) note(event, text);
-      },
+      host: withOverloadNotice(host, notify),
+      note: notify,
     });
     const cleanup = new Cleanup({ name: plan.name, client, signals, report });
     const parts = { host, enclosing: readEnclosing(env), plan, options, client, signals, report, cleanup };

@@ -5,6 +5,7 @@
  */
 
 import type { BlockerView, WaitsForView } from "../../api/types.ts";
+import { printable } from "../../base/printable.ts";
 import { type ClientHost, sleep } from "../../clients/typescript/transport/index.ts";
 import { parseProblem } from "../../clients/typescript/values/index.ts";
 import type { CliFailure } from "../exit-codes.ts";
@@ -52,6 +53,25 @@ export function createRunReport(
   /** Waits until the messages have been written, unless the reader has stalled. */
   const flushBriefly = (): Promise<void> => Promise.race([flush(stderr), sleep(flushMsMax, undefined, host)]);
   return { warn, info, hint, failure, flushBriefly, isVerbose };
+}
+
+/** Returns a host that reports, once, that the cluster is out of memory. Such a request is retried until `--timeout`. */
+export function withOverloadNotice(host: ClientHost, log: Log): ClientHost {
+  let isReported = false;
+  const inspect = ({ status, text }: { readonly status: number; readonly text: string }): void => {
+    if (status !== 503 || isReported) return;
+    const { reason, detail = "" } = parseProblem(text);
+    isReported = reason === "claims" || reason === "notes";
+    if (isReported) log("waiting", `the cluster is full; retrying (--timeout): ${printable(detail)}`);
+  };
+  return {
+    ...host,
+    exchange: async (...request) => {
+      const response = await host.exchange(...request);
+      inspect(response);
+      return response;
+    },
+  };
 }
 
 /** Delay before the first reminder, long enough that a typical wait prints nothing. */
