@@ -40,6 +40,7 @@ import {
   removeNotesBody,
   reportBody,
   reserveNoteBody,
+  resourceQuery,
   revokeBody,
   semaphoreListQuery,
   sessionBody,
@@ -238,7 +239,7 @@ export const routes = {
     needs: "read",
     admission: "lookup",
     path: "/v1/locks/{name}",
-    query: readQuery,
+    query: resourceQuery,
     summary: "Get a lock's state, holders and queue",
   },
   "get-oldest": {
@@ -299,7 +300,7 @@ export const routes = {
     needs: "read",
     admission: "lookup",
     path: "/v1/semaphores/{name}",
-    query: readQuery,
+    query: resourceQuery,
     summary: "Get a semaphore's capacity, available permits, holders and queue",
   },
   "set-semaphore": {

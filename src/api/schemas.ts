@@ -569,6 +569,15 @@ const consistency = {
 /** Query parameters for reads that any node can serve if the client accepts stale data. */
 export const readQuery = object({ consistency });
 
+export const resourceQuery = object({
+  consistency,
+  fence: {
+    type: "string",
+    pattern: "^[0-9]{1,16}$",
+    description: "Lists only the holder with this fencing token.",
+  },
+});
+
 export const oldestQuery = object({
   consistency,
   limit: {

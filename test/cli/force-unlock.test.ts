@@ -205,3 +205,16 @@ describe("over HTTP", () => {
     expect([ended.status, revoked.status, await stateOf("live")]).toEqual([422, 404, "held"]);
   });
 });
+
+it.each([
+  { lock: "crowded-lock", mode: "shared" },
+  { semaphore: "crowded-pool", capacity: 200 },
+])("revoke --fence finds the 101st holder of %o", async (claim) => {
+  const { sessionId } = (await send("POST", "sessions", { ttlMs: 86_400_000 })).body;
+  await send("POST", "batch", { operations: Array(100).fill({ op: "acquire", sessionId, ...claim }) });
+  const { claimId, fence } = await hold(claim);
+
+  expect(await vouch(claim.lock ?? claim.semaphore, "--fence", String(fence))).toMatchObject({ code: 0 });
+
+  expect(server.node.staleView().state.claims.get(claimId)?.state).not.toBe("held");
+});

@@ -6,13 +6,13 @@
 import { encodeLockName } from "../../api/names.ts";
 import type { ChangesView, CheckView, ListView, LockView, SemaphoreView } from "../../api/types.ts";
 import { printable } from "../../base/printable.ts";
-import { orderedChanges } from "../../clients/typescript/protocol/index.ts";
+import { orderedChanges, sendWithFallback } from "../../clients/typescript/protocol/index.ts";
 import { problemOf, viewOf } from "../../clients/typescript/values/index.ts";
 import { explainJob } from "../../server/frontend/page/explain-job.ts";
 import { mustSucceed } from "../api-failure.ts";
 import type { Online } from "../declare.ts";
 import { exitCodes } from "../exit-codes.ts";
-import { callApi, connect, type HttpClient } from "../http-client.ts";
+import { type ApiResponse, callApi, connect, type HttpClient } from "../http-client.ts";
 import {
   age,
   formatAtLeast,
@@ -40,11 +40,17 @@ function semaphorePath(operand: string | undefined): string {
 export async function fetchResource(
   client: HttpClient,
   name: string,
-  { isUrgent = false } = {},
+  { isUrgent = false, fence }: { readonly isUrgent?: boolean; readonly fence?: number | undefined } = {},
 ): Promise<LockView | SemaphoreView> {
-  const asLock = await client.request({ method: "GET", path: lockPath(name), isUrgent });
+  const get = (path: string): Promise<ApiResponse> => {
+    const request = { method: "GET", path, isUrgent } as const;
+    if (fence === undefined) return client.request(request);
+    // A node before 0.7.0 rejects the parameter, and lists its first holders instead.
+    return sendWithFallback(client.request, { ...request, path: `${path}?fence=${fence}` }, request);
+  };
+  const asLock = await get(lockPath(name));
   if (problemOf(asLock).code !== "kind-mismatch") return mustSucceed<LockView>(asLock).body;
-  const asSemaphore = await client.request({ method: "GET", path: semaphorePath(name), isUrgent });
+  const asSemaphore = await get(semaphorePath(name));
   return mustSucceed<SemaphoreView>(asSemaphore).body;
 }
 

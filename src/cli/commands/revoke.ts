@@ -51,7 +51,7 @@ export async function revoke(invocation: Online<RevokeOptions>): Promise<void> {
   if (claimId !== undefined && fence !== undefined)
     throw usageError("pass either --claim or --fence, not both");
   const client = connect(options);
-  const resource = await fetchResource(client, name, { isUrgent: true });
+  const resource = await fetchResource(client, name, { isUrgent: true, fence });
   const revocation = { ...invocation, client, name, resource };
   const isChosen = (one: Holder | HandBackView): boolean =>
     (claimId === undefined || one.claimId === claimId) && (fence === undefined || one.fence === fence);

@@ -68,14 +68,14 @@ export function summaryOf(resource: Resource, view: View, budget: ResponseBudget
 }
 
 /** Renders a lock as a list item, without its queue. */
-export function lockSummary(lock: Lock, view: View, budget: ResponseBudget): LockView {
+export function lockSummary(lock: Lock, view: View, budget: ResponseBudget, fence?: string): LockView {
   const { clusterTimeMs } = view;
   const leftMs = availableInMs(lock, clusterTimeMs);
   return {
     lock: lock.name,
     state: lockStateOf(lock, clusterTimeMs),
     ...(lock.mode === undefined ? undefined : { mode: lock.mode }),
-    holders: first(lock.holders, holdersShown, (claim) => holderView(claim, view, budget)),
+    holders: first(holdersOf(lock, fence), holdersShown, (claim) => holderView(claim, view, budget)),
     queueLength: lock.queue.size,
     ...waited(lock, view),
     ...(leftMs > 0 ? { availableInMs: leftMs } : undefined),
@@ -83,13 +83,13 @@ export function lockSummary(lock: Lock, view: View, budget: ResponseBudget): Loc
   };
 }
 
-export function lockView(lock: Lock, view: View, budget: ResponseBudget): LockView {
+export function lockView(lock: Lock, view: View, budget: ResponseBudget, fence?: string): LockView {
   const queue = first(lock.queue, queueShown, (claim) => ({
     ...queuedView(claim, view),
     mode: claimedPartOf(claim, lock)?.mode === "shared" ? ("shared" as const) : ("exclusive" as const),
   }));
   const isDelayed = lockStateOf(lock, view.clusterTimeMs) === "delayed";
-  const summary = lockSummary(lock, view, budget);
+  const summary = lockSummary(lock, view, budget, fence);
   return {
     ...summary,
     holders: withLeases(summary.holders, view),
@@ -101,14 +101,19 @@ export function lockView(lock: Lock, view: View, budget: ResponseBudget): LockVi
 }
 
 /** Renders a semaphore as a list item, without its queue. */
-export function semaphoreSummary(semaphore: Semaphore, view: View, budget: ResponseBudget): SemaphoreView {
+export function semaphoreSummary(
+  semaphore: Semaphore,
+  view: View,
+  budget: ResponseBudget,
+  fence?: string,
+): SemaphoreView {
   return {
     semaphore: semaphore.name,
     capacity: semaphore.capacity,
     available: freePermits(semaphore),
     cooling: semaphore.cooling,
     isSet: semaphore.isSet,
-    holders: first(semaphore.holders, holdersShown, (claim): PermitHolderView => {
+    holders: first(holdersOf(semaphore, fence), holdersShown, (claim): PermitHolderView => {
       const claimed = claimedPartOf(claim, semaphore);
       const part =
         claimed?.mode === "permits" ? { permits: claimed.kept, ...slotsView(claimed) } : { permits: 0 };
@@ -120,7 +125,12 @@ export function semaphoreSummary(semaphore: Semaphore, view: View, budget: Respo
   };
 }
 
-export function semaphoreView(semaphore: Semaphore, view: View, budget: ResponseBudget): SemaphoreView {
+export function semaphoreView(
+  semaphore: Semaphore,
+  view: View,
+  budget: ResponseBudget,
+  fence?: string,
+): SemaphoreView {
   const queue = first(semaphore.queue, queueShown, (claim) => {
     const claimed = claimedPartOf(claim, semaphore);
     return {
@@ -128,7 +138,7 @@ export function semaphoreView(semaphore: Semaphore, view: View, budget: Response
       permits: claimed?.mode === "permits" ? claimed.permits : 0,
     };
   });
-  const summary = semaphoreSummary(semaphore, view, budget);
+  const summary = semaphoreSummary(semaphore, view, budget, fence);
   return { ...summary, holders: withLeases(summary.holders, view), queue, ...handBacksOf(semaphore, view) };
 }
 
@@ -206,6 +216,10 @@ function queuedView(
     label: claim.session.label,
     ...tokenView(claim.session.realm),
   };
+}
+
+function holdersOf({ holders }: Resource, fence: string | undefined): Iterable<Claim> {
+  return fence === undefined ? holders : [...holders].filter(({ grant }) => grant?.fence === Number(fence));
 }
 
 function first<T>(claims: Iterable<Claim>, max: number, render: (claim: Claim) => T): readonly T[] {

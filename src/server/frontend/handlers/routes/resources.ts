@@ -13,7 +13,7 @@ import { freeLockView, lockView, semaphoreView } from "../render/resource-views.
 import { nameParam } from "../request/fields.ts";
 
 export function getLock(exchange: Exchange<"get-lock">): void {
-  const { caller } = exchange.request;
+  const { caller, query } = exchange.request;
   const requestedName = nameParam(exchange);
   exchange.read(
     (view) => {
@@ -21,7 +21,8 @@ export function getLock(exchange: Exchange<"get-lock">): void {
       const found = view.state.resources.get(name);
       if (hasExpired(caller) && !isHeldBy(found, caller)) exchange.problem(expiredToken);
       else if (found === undefined) exchange.respond(200, freeLockView(name, view));
-      else if (found.kind === "lock") exchange.respond(200, lockView(found, view, exchange.budget()));
+      else if (found.kind === "lock")
+        exchange.respond(200, lockView(found, view, exchange.budget(), query.fence));
       else exchange.problem(kindMismatch(name, found.kind));
     },
     (view) => view.state.resources.get(resolveResourceName(view.state, requestedName))?.kind !== "semaphore",
@@ -41,7 +42,7 @@ export function getSemaphore(exchange: Exchange<"get-semaphore">): void {
       const found = view.state.resources.get(name);
       if (found === undefined) exchange.problem(semaphoreUnknown(name));
       else if (found.kind === "semaphore")
-        exchange.respond(200, semaphoreView(found, view, exchange.budget()));
+        exchange.respond(200, semaphoreView(found, view, exchange.budget(), exchange.request.query.fence));
       else exchange.problem(kindMismatch(name, found.kind));
     },
     (view) => view.state.resources.get(resolveResourceName(view.state, requestedName))?.kind === "semaphore",
