@@ -69,6 +69,7 @@ const basis: Partial<Plan> = {
   redis: 0,
   pipelines: 0,
   jobRunners: 0,
+  traits: [],
   several: 0,
   suspectsEarly: false,
 };
