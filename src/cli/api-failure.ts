@@ -55,7 +55,7 @@ function remedyOf(body: ProblemBody, code: string): string | undefined {
     case "unauthenticated":
       return "Pass a token with --token-file or HOLDFAST_TOKEN_FILE. `holdfast whoami` shows its permissions.";
     case "forbidden":
-      return "Check your permissions with `holdfast whoami`. An admin can change them with `holdfast token set NAME ROLE:NAMES`.";
+      return "Check your permissions with `holdfast whoami`. An admin can replace them with `holdfast token set NAME ROLE:NAMES`, listing every grant to keep as well as the new one.";
     case "not-holder":
       return "Pass the session that created the claim with --session or HOLDFAST_SESSION. To end another client's session, run `holdfast session kill REF --reason TEXT`.";
     case "not-found":

@@ -44,27 +44,30 @@ it("the preview predicts a restore's hand-backs without performing it", () => {
   expect(items).toMatchObject(actual.slice(0, 1_000));
 });
 
-it("a restore does not suggest a run of a scheduled job, which would record the current scheduled time", () => {
-  const bench = new Bench();
-  bench.raiseVersion();
-  bench.open("s");
-  bench.acquire("s", "c", { lock: "report" });
-  const daily = { expression: "@daily", timeZone: "UTC", isZoneDefaulted: false, isRerun: false };
-  bench.do({
-    kind: "start-attempt",
-    sessionId: "s",
-    claimId: "c",
-    attemptId: "x",
-    key: "monday",
-    name: undefined,
-    leaseRef: undefined,
-    isStep: false,
-    overdueAfterMs: 1_000,
-    jobsMax: 9,
-    schedule: { ...daily, noteBytesMax: 1e6, wallMs: 1, nextWallMs: 2 },
-  });
+it.each([true, false])(
+  "a restore does not suggest recording a job's success (scheduled: %s)",
+  (isScheduled) => {
+    const bench = new Bench();
+    bench.raiseVersion();
+    bench.open("s");
+    bench.acquire("s", "c", { lock: "report" });
+    const daily = { expression: "@daily", timeZone: "UTC", isZoneDefaulted: false, isRerun: false };
+    bench.do({
+      kind: "start-attempt",
+      sessionId: "s",
+      claimId: "c",
+      attemptId: "x",
+      key: "monday",
+      name: undefined,
+      leaseRef: undefined,
+      isStep: false,
+      overdueAfterMs: 1_000,
+      jobsMax: 9,
+      schedule: isScheduled ? { ...daily, noteBytesMax: 1e6, wallMs: 1, nextWallMs: 2 } : undefined,
+    });
 
-  expect(previewRestore(bench.state, 0).jobs.items).toEqual([
-    { name: "report", reason: "was running", command: "holdfast why 'report'" },
-  ]);
-});
+    expect(previewRestore(bench.state, 0).jobs.items).toEqual([
+      { name: "report", reason: "was running", command: "holdfast why 'report'" },
+    ]);
+  },
+);

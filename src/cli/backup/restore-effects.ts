@@ -33,7 +33,7 @@ interface BlockedHold {
 interface AffectedJob {
   readonly name: string;
   readonly reason: "was running" | "is overdue";
-  /** Records a success without running the job. For a scheduled job, it only explains the state. */
+  /** Explains the state. Recording a success instead would hide a run that was missed during the outage. */
   readonly command: string;
 }
 
@@ -51,14 +51,13 @@ export function previewRestore(state: LockState, nowWallMs: number): RestoreEffe
 }
 
 function affectedJobOf(job: JobStatus): AffectedJob {
-  const { name, schedule } = job;
+  const { name } = job;
   // A leading space, which the cluster trims, keeps the name from being parsed as an option.
   const operand = shellQuote(name.replace(/^-/, " -"));
   return {
     name,
     reason: runningSinceOf(job) === undefined ? "is overdue" : "was running",
-    // A scheduled run takes its key from the current time, so it would record a run that may have been missed.
-    command: schedule === undefined ? `holdfast run ${operand} -- true` : `holdfast why ${operand}`,
+    command: `holdfast why ${operand}`,
   };
 }
 
@@ -113,7 +112,7 @@ export function formatRestoreEffects({ blocked, jobs }: RestoreEffects): readonl
         `${names.join(" + ")}: ${age(blockedMs)}${label ? `, held by ${label}` : ""}`,
     ),
     ...section(
-      "These jobs will be failing or overdue. A scheduled job recovers with its next success. If another job has succeeded since the backup, record that (add its --once or --newer option):",
+      "These jobs will be failing or overdue until their next success. Check each job's own logs, and run it if its latest run is missing:",
       jobs,
       ({ name, reason }) => `${name} ${reason}`,
     ),

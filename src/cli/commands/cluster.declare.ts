@@ -42,7 +42,7 @@ export const accessCommands: CommandTable = {
     },
   },
   "token set <name> [grant...]": {
-    summary: "create an access token and print its secret, or update its permissions",
+    summary: "create an access token and print its secret, or replace its permissions",
     details: [
       "A grant is a role and the names it applies to: acquire:billing/ for every name under that prefix, acquire:billing/close",
       "for one name, read:* for all. Each role includes the preceding ones: monitor, read, acquire, operate, admin. The role backup",
@@ -50,7 +50,7 @@ export const accessCommands: CommandTable = {
     ],
     operands: {
       name: "token name, such as billing or ci",
-      grant: "ROLE:NAMES, such as acquire:billing/ (default: keep the current grants)",
+      grant: "ROLE:NAMES, such as acquire:billing/; replaces all current grants (default: keep them)",
     },
     options: {
       "--to <file>": "write a new secret to this file, with mode 0600 (default: stdout)",

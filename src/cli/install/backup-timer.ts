@@ -63,7 +63,7 @@ function planToken(source: string): readonly Step[] {
   if (!isToken(token))
     throw rejection(
       `${source} does not contain a token`,
-      "Pass a file written by `holdfast token set NAME backup --to FILE`.",
+      "Pass a file written by `holdfast token set daily-backup backup --to FILE`.",
       exitCodes.usage,
     );
   const content = Buffer.from(`${token}\n`);
