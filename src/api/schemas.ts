@@ -446,7 +446,7 @@ const acquireFields = {
   standby: {
     type: "boolean",
     description:
-      "Marks a campaign for leadership. Its wait is left out of the wait metrics and the longest waits.",
+      "Marks a campaign for leadership, or a job's spare host. Its wait is left out of the wait metrics and the longest waits. With the metadata `standby: job`, it counts among the longest waits until the job is monitored.",
   },
   onDisconnect: {
     type: "string",

@@ -440,9 +440,7 @@ describe.skipIf(program === undefined)("the status page in a browser", () => {
       const last = cluster.nodes.find((node) => node !== leader && node !== follower) as ClusterNode;
       await last.kill();
 
-      await atFollower.page
-        .getByText("Quorum lost: this node cannot grant, renew or release locks.")
-        .waitFor();
+      await atFollower.page.getByText(`${follower.id} cannot reach a quorum.`).waitFor();
       expect(await atFollower.page.title()).toMatch(/^⚠/);
       await row.first().waitFor();
       expect(atFollower.complaints).toEqual([]);

@@ -8,6 +8,8 @@ import { formatMebibytes } from "../../base/mebibytes.ts";
 import { exchange, sleep } from "../../clients/typescript/transport/index.ts";
 import { viewOf } from "../../clients/typescript/values/index.ts";
 import { isSettingName, type SettingName, settingBounds, settingNames } from "../../core/locks/settings.ts";
+import type { ClusterFacts } from "../../diagnosis/facts.ts";
+import { hasLeaderContact, reachabilityOf } from "../../diagnosis/health.ts";
 import { closest } from "../../server/config/closest.ts";
 import { apiFailure, mustSucceed, type TypedResponse } from "../api-failure.ts";
 import type { Online } from "../declare.ts";
@@ -55,7 +57,10 @@ export async function status({ options, output }: Online): Promise<number> {
   if (leader !== undefined) return exitCodes.ok;
   output.note(
     "no-leader",
-    `${node} reports that the cluster has no leader\nA quorum of members must be running and able to reach each other. Start any that are down. If they are lost for good, see \`holdfast recover --help\`.`,
+    [
+      `${node} reports that the cluster has no leader`,
+      ...reachabilityOf(response.body, response.responders).advice,
+    ].join("\n"),
   );
   return exitCodes.unavailable;
 }
@@ -67,28 +72,51 @@ export async function whoami({ options, output }: Online): Promise<void> {
   output.data(response, properties({ name, token: id, subject, permissions, expires: expiresAt }));
 }
 
+const leaderTimeoutMs = 1_000;
+const surveyTimeoutMs = 2_000;
+
 /**
  * Returns the leader's view, because only the leader knows each member's replication progress. If the leader
- * is unreachable, returns the view of the node that responded.
+ * is unreachable, returns that of a follower. A node without a leader may be the only one that is cut off, so its
+ * view is the last resort.
  */
 export async function fetchLeaderView(
   client: HttpClient,
   signal?: AbortSignal,
-): Promise<TypedResponse<ClusterView>> {
+): Promise<TypedResponse<ClusterView> & Pick<ClusterFacts, "responders">> {
   const request = { method: "GET", path: "/v1/cluster", signal } as const;
-  const response = mustSucceed<ClusterView>(await client.request(request));
-  const { node, leader, members } = response.body;
-  const url = members.find(({ id }) => id === leader)?.http;
-  if (leader === undefined || leader === node || url === undefined) return response;
-  const leaderClient = createHttpClient({
-    endpoints: [client.plain.portable(url)],
-    timeoutMs: Math.min(client.timeoutMs, 1000),
-  });
-  const leaderResponse = await leaderClient.request(request).catch(() => undefined);
-  // Another cluster may be at the advertised address.
-  const isSameCluster =
-    leaderResponse && viewOf<ClusterView>(leaderResponse)?.clusterId === response.body.clusterId;
-  return isSameCluster ? mustSucceed<ClusterView>(leaderResponse) : response;
+  const first = mustSucceed<ClusterView>(await client.request(request));
+  const { node, leader, members, clusterId } = first.body;
+  const query = async (url: string | undefined, timeoutMs: number) => {
+    if (url === undefined) return undefined;
+    const options = {
+      endpoints: [client.plain.portable(url)],
+      timeoutMs: Math.min(client.timeoutMs, timeoutMs),
+      host: client.host,
+      refusedRounds: 1,
+    };
+    const response = await createHttpClient(options)
+      .request(request)
+      .catch(() => undefined);
+    // Another cluster may be at the advertised address.
+    return response && viewOf<ClusterView>(response)?.clusterId === clusterId
+      ? mustSucceed<ClusterView>(response)
+      : undefined;
+  };
+  if (hasLeaderContact(first.body)) {
+    if (leader === node) return first;
+    const response = (await query(members.find(({ id }) => id === leader)?.http, leaderTimeoutMs)) ?? first;
+    if (hasLeaderContact(response.body)) return response;
+  }
+  const others = await Promise.all(
+    members.filter(({ id }) => id !== node).map(({ http }) => query(http, surveyTimeoutMs)),
+  );
+  const responses = [first, ...others.filter((response) => response !== undefined)];
+  const led = responses
+    .filter(({ body }) => hasLeaderContact(body))
+    .sort((a, b) => b.body.term - a.body.term);
+  const best = led.find(({ body }) => body.leader === body.node) ?? led[0] ?? first;
+  return { ...best, responders: responses.map(({ body }) => body.node) };
 }
 
 function formatNoteUsage({ notes, noteBytes, noteBytesMax }: ClusterView["counts"]): string {

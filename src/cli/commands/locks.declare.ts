@@ -216,8 +216,8 @@ export const lockCommands: CommandTable = {
   "why [name]": {
     summary: "explain a job, lock or semaphore, or list what needs attention",
     details: [
-      "Prints the state, its cause and the next step. Without a name, lists failing and overdue jobs, waits and delays of over a",
-      "minute, unhealthy members, and limits that are over 75% used. It exits with 0 whatever it finds.",
+      "Prints the state, its cause and the next step. Without a name, lists failing, overdue and blocked jobs, waits and delays",
+      "of over a minute, unhealthy members, and limits that are over 75% used. It exits with 0 whatever it finds.",
     ],
     operands: { name: "the name of a job, lock or semaphore" },
     examples: {

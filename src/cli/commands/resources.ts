@@ -8,7 +8,7 @@ import type { ChangesView, CheckView, ListView, LockView, SemaphoreView } from "
 import { printable } from "../../base/printable.ts";
 import { orderedChanges, sendWithFallback } from "../../clients/typescript/protocol/index.ts";
 import { problemOf, viewOf } from "../../clients/typescript/values/index.ts";
-import { explainJob } from "../../server/frontend/page/explain-job.ts";
+import { explainJob } from "../../diagnosis/explain-job.ts";
 import { mustSucceed } from "../api-failure.ts";
 import type { Online } from "../declare.ts";
 import { exitCodes } from "../exit-codes.ts";

@@ -1,10 +1,12 @@
 /** `holdfast why`: explains one name, or lists what needs attention. */
 
+import type { WhoamiView } from "../../api/types.ts";
 import { printable } from "../../base/printable.ts";
-import { attentionOf, explainName } from "../../server/frontend/page/explain.ts";
-import type { Explanation, ExplanationClock } from "../../server/frontend/page/explanation.ts";
-import { loadAttentionFacts, type ReadView } from "../../server/frontend/page/load-facts.ts";
-import type { AttentionFacts } from "../../server/frontend/page/model.ts";
+import { type Attention, allClearOf, attentionOf, explainName } from "../../diagnosis/explain.ts";
+import type { Explanation, ExplanationClock } from "../../diagnosis/explanation.ts";
+import { type AttentionFacts, scopeOf } from "../../diagnosis/facts.ts";
+import { hasLeaderContact } from "../../diagnosis/health.ts";
+import { loadAttentionFacts, type ReadView, uncheckedWithoutLeader } from "../../diagnosis/load-facts.ts";
 import { mustSucceed } from "../api-failure.ts";
 import type { Online } from "../declare.ts";
 import { CliError, exitCodes } from "../exit-codes.ts";
@@ -18,24 +20,27 @@ import { fetchResource } from "./resources.ts";
 export async function why({ operands: [name], options, output }: Online): Promise<void> {
   const client = connect(options);
   if (name !== undefined) {
-    const explanation = await explain(client, name);
+    const explanation = await fetchExplanation(client, name);
     return output.line(explanation, format(explanation));
   }
-  const facts = await fetchAttentionFacts(client);
-  const { items, omitted } = attentionOf(facts, clockAt(facts.jobs?.at));
+  const { items, omitted } = await fetchAttention(client);
   if (output.format === "ndjson") {
     output.lines(items, format);
     for (const text of omitted) output.note("omitted", text);
     return;
   }
-  const none =
-    items.length > 0
-      ? []
-      : [omitted.length > 0 ? "The members and limits need no attention." : "Nothing needs attention."];
-  output.line({ items, omitted }, [...items.map(format), ...none, ...omitted].join("\n\n"));
+  const none = items.length > 0 ? [] : [allClearOf({ items, omitted })];
+  output.line({ items, omitted }, [...items.map(format), ...none, ...omitted.map(printable)].join("\n\n"));
 }
 
-async function explain(client: HttpClient, name: string): Promise<Explanation> {
+export async function fetchAttention(client: HttpClient): Promise<Attention> {
+  const facts = await fetchAttentionFacts(client);
+  return attentionOf(facts, clockAt(facts.jobs?.at));
+}
+
+export async function fetchExplanation(client: HttpClient, name: string): Promise<Explanation> {
+  // The only endpoint may be cut off from the other members.
+  await client.learnMembers();
   const item = await fetchResource(client, name);
   if ("semaphore" in item) return explainName({ item }, clockAt(undefined));
   const { job, at } = await fetchJob(client, item.lock);
@@ -49,26 +54,27 @@ function clockAt(time: string | undefined): ExplanationClock {
 
 /** Reports on the members even without a leader, or without the `read` role. */
 async function fetchAttentionFacts(client: HttpClient): Promise<AttentionFacts> {
-  const { body: cluster } = await fetchLeaderView(client);
-  const without = (what: string): AttentionFacts => ({
-    cluster,
-    names: [],
-    omitted: [`Jobs and locks were not checked, which requires ${what}.`],
-  });
-  if (cluster.leader === undefined) return without("a leader");
+  const { body: cluster, responders } = await fetchLeaderView(client);
+  const unchecked = { cluster, responders, names: [], omitted: [uncheckedWithoutLeader] };
+  if (!hasLeaderContact(cluster)) return unchecked;
   const read: ReadView = async <View extends object>(path: string, query = {}) => {
     const response = await client.request({
       method: "GET",
       path: `/${path}?${new URLSearchParams(query).toString()}`,
     });
-    return [404, 409].includes(response.status) ? undefined : mustSucceed<View>(response).body;
+    // A node of 0.5.0 rejects a job's name with 422.
+    return [404, 409, 422].includes(response.status) ? undefined : mustSucceed<View>(response).body;
   };
-  return loadAttentionFacts(read, cluster).catch((error: unknown) => {
-    const exitCode = error instanceof CliError ? error.failure.exitCode : undefined;
-    if (exitCode === exitCodes.notAllowed) return without("the read role");
-    if (exitCode === exitCodes.unavailable) return without("a leader that responds");
+  try {
+    await client.learnMembers();
+    const identity = mustSucceed<WhoamiView>(
+      await client.request({ method: "GET", path: "/v1/whoami" }),
+    ).body;
+    return await loadAttentionFacts(read, { cluster, responders }, scopeOf(identity));
+  } catch (error) {
+    if (error instanceof CliError && error.failure.exitCode === exitCodes.unavailable) return unchecked;
     throw error;
-  });
+  }
 }
 
 const styles = { ok: "bold", warning: "yellow", error: "red" } as const;

@@ -294,9 +294,14 @@ export class Acquisition {
     };
     const deadline = this.#deadline;
     const { metadata } = plan;
+    const isJob = name === plan.name && !plan.isElection && isStandby(this.#parts);
     // Omit the command's arguments, which may contain secrets: any client that can read the lock can read its
     // metadata.
-    const about = { command: basename(plan.file), pid: String(this.#parts.host.process.pid) };
+    const about = {
+      command: basename(plan.file),
+      pid: String(this.#parts.host.process.pid),
+      ...(isJob && { standby: "job" }),
+    };
     return send({ client, deadline, waiting, metadata: { ...about, ...metadata } })
       .catch((error: unknown) => {
         if (!isAboutMetadata(error)) throw error;

@@ -42,9 +42,16 @@ export function* oldestWaits(state: ReadableState, wanted: ClaimSelector): Scan<
 }
 
 /** Returns the first waiter that is not a standby. A standby is expected to wait indefinitely. */
-export function firstBlockedWaiter({ standbys }: ReadableState, { queue }: Resource): Claim | undefined {
-  for (const claim of queue) if (!standbys.has(claim.id)) return claim;
+export function firstBlockedWaiter(state: ReadableState, { queue }: Resource): Claim | undefined {
+  for (const claim of queue) if (!isStandby(state, claim)) return claim;
   return undefined;
+}
+
+/** A job's run is a standby only once the job has a record. Before that, no deadline would reveal that it is stuck. */
+export function isStandby({ standbys, jobs }: ReadableState, { id, terms, resources }: Claim): boolean {
+  if (!standbys.has(id)) return false;
+  const isRun = terms.metadata.some(([key, value]) => key === "standby" && value === "job");
+  return !isRun || resources.some(({ resource }) => jobs.has(resource.name));
 }
 
 /**

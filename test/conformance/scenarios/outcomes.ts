@@ -206,6 +206,7 @@ export const outcomes: readonly Scenario[] = [
 
       for (const [kind, work] of Object.entries(calls)) {
         const name = scene.name(kind);
+        await runWork(scene, client, kind, work);
         await scene.operator.compete(name);
         client.send("work", { name, ...work });
         await scene.untilQueued(name);

@@ -1,9 +1,9 @@
 /**
- * Serves the status page at `/`, with its scripts, stylesheet and icon. The document shows the essentials
+ * Serves the status page at `/`, with its script, stylesheet and icon. The document shows the essentials
  * without JavaScript. An unauthorized caller gets the page without data, rather than an error. The page must
  * load before it can prompt the user for a token.
  */
-import { readdirSync, readFileSync } from "node:fs";
+import { readFileSync } from "node:fs";
 import type { FastifyReply, FastifyRequest } from "fastify";
 import type { Caller } from "../../../api/access.ts";
 import type { HttpContext } from "../handlers/exchange.ts";
@@ -41,16 +41,11 @@ let files: ReadonlyMap<string, PageFile> | undefined;
 /** Reads the page's files once at startup, because they may be replaced on disk while the process runs. */
 export function loadPage(): void {
   if (files !== undefined) return;
-  const folder = new URL("../page/", import.meta.url);
-  const scripts = readdirSync(folder).filter((name) => name.endsWith(".js"));
+  const script = readFileSync(new URL("../page/page-bundle.js", import.meta.url), "utf8");
   files = new Map([
     ["style.css", { type: "text/css; charset=utf-8", text: style }],
     ["icon.svg", { type: "image/svg+xml", text: icon }],
-    ...scripts.map((name): [string, PageFile] => {
-      // Source maps are not served, so strip the references to them.
-      const text = readFileSync(new URL(name, folder), "utf8").replace(/^\/\/# sourceMappingURL=.*$/m, "");
-      return [name, { type: "text/javascript; charset=utf-8", text }];
-    }),
+    ["main.js", { type: "text/javascript; charset=utf-8", text: script }],
   ]);
 }
 

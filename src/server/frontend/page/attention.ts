@@ -1,9 +1,10 @@
 /** Renders explanations: that of one name, and the list of what needs attention. Pure. */
+
+import { type Attention, allClearOf } from "../../../diagnosis/explain.ts";
+import type { Explanation } from "../../../diagnosis/explanation.ts";
 import { commandBlock } from "./components.ts";
-import type { Attention } from "./explain.ts";
-import type { Explanation } from "./explanation.ts";
-import { untrustedText } from "./format.ts";
 import { hashOf } from "./location.ts";
+import { untrustedText } from "./untrusted-text.ts";
 import { type Child, part, type Tree } from "./vdom.ts";
 
 export function explanationPanel(explanation: Explanation): Tree {
@@ -34,17 +35,24 @@ function bodyOf({ details, stderr, steps }: Explanation): Child {
 }
 
 /** Omits the cluster's own health, which is in the banner above. */
-export function attentionPanel({ items, omitted }: Attention): Child {
-  if (items.length + omitted.length === 0)
-    return part("div", { class: "banner good" }, part("strong", {}, "Nothing needs attention."));
+export function attentionPanel(attention: Attention): Child {
+  const { items, omitted } = attention;
+  const caveats = omitted.map((sentence) => part("p", { class: "none" }, untrustedText(sentence)));
+  if (items.length === 0)
+    return part(
+      "div",
+      { class: omitted.length === 0 ? "banner good" : "panel" },
+      part("strong", {}, allClearOf(attention)),
+      caveats,
+    );
   const shown = items.filter(({ kind }) => kind !== "cluster");
-  if (shown.length + omitted.length === 0) return undefined;
+  if (shown.length === 0) return caveats.length > 0 ? part("div", { class: "panel" }, caveats) : undefined;
   return part(
     "section",
     { id: "attention", "aria-label": "Needs attention" },
     part("h2", {}, "Needs attention"),
     shown.map(attentionItem),
-    omitted.map((sentence) => part("p", { class: "none" }, sentence)),
+    caveats,
   );
 }
 

@@ -1,10 +1,12 @@
 /** Renders the members, the counts and the use of limits. Pure. */
+import { allNames } from "../../../api/access.ts";
 import type { MemberView } from "../../../api/types.ts";
+import { limitUseOf } from "../../../diagnosis/explain.ts";
+import { counted, number } from "../../../diagnosis/format.ts";
+import { healthOf } from "../../../diagnosis/health.ts";
 import { heading, memberLink, table, under } from "./components.ts";
-import { limitUseOf } from "./explain.ts";
-import { counted, number, untrustedText } from "./format.ts";
-import { healthOf } from "./health.ts";
 import type { PageData } from "./model.ts";
+import { untrustedText } from "./untrusted-text.ts";
 import { type Child, part, type Tree } from "./vdom.ts";
 
 export function clusterPage(seen: PageData, isCurrent: boolean): Child {
@@ -35,11 +37,12 @@ export function clusterPage(seen: PageData, isCurrent: boolean): Child {
 }
 
 /** `isCurrent` is false while the node does not respond. */
-export function clusterSummary({ cluster, found, isReader }: PageData, isCurrent: boolean): Tree {
+export function clusterSummary({ cluster, found, scope }: PageData, isCurrent: boolean): Tree {
   const { members, counts, leader, revision } = cluster;
   const health = healthOf(cluster);
   // Show "?" instead of zeros, which would suggest that all locks were lost.
-  const isUnknown = leader === undefined && (revision === 0 || (isReader && found.kind === "nothing"));
+  const isUnknown =
+    leader === undefined && (revision === 0 || (scope.length > 0 && found.kind === "nothing"));
   const tiles: readonly (readonly [string, number])[] = [
     ["held", counts.claimsHeld],
     ["waiting", counts.claimsWaiting],
@@ -60,7 +63,7 @@ export function clusterSummary({ cluster, found, isReader }: PageData, isCurrent
     part(
       "section",
       { "aria-labelledby": "counts" },
-      part("h2", { id: "counts" }, "Counts"),
+      part("h2", { id: "counts" }, scope.includes(allNames) ? "Counts" : "Counts (all names)"),
       part(
         "dl",
         { class: "tiles counts" },

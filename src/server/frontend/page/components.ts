@@ -1,9 +1,12 @@
 /** Reusable components of the status page. Pure. */
+
 import type { BlockerView, ResourceView, SessionView, WireMetadata } from "../../../api/types.ts";
-import { counted, duration, number, untrustedText } from "./format.ts";
-import type { ClusterHealth } from "./health.ts";
+import type { NamedView } from "../../../diagnosis/facts.ts";
+import { isAfterLoss } from "../../../diagnosis/facts.ts";
+import { counted, duration, number } from "../../../diagnosis/format.ts";
+import type { ClusterHealth } from "../../../diagnosis/health.ts";
 import { hashOf } from "./location.ts";
-import type { NamedView } from "./model.ts";
+import { untrustedText } from "./untrusted-text.ts";
 import { type Child, part, type Tree, type VirtualElement } from "./vdom.ts";
 
 export interface BannerContent {
@@ -33,12 +36,6 @@ export function memberLink(url: string, text: string): Child {
  * Normal end reasons. After a normal end, a lock is in lock-delay only if the holder requested the delay with
  * `--at-least`.
  */
-const normalEnds: ReadonlySet<string> = new Set(["released", "session-closed"]);
-
-/** For a lock in lock-delay, returns true if the last holder may still assume that it holds the lock. */
-export function isAfterLoss(item: NamedView): boolean {
-  return !("lock" in item) || item.delayedBy === undefined || !normalEnds.has(item.delayedBy.reason);
-}
 
 export function stateOf(item: NamedView): Child {
   if ("semaphore" in item) {

@@ -1,9 +1,10 @@
 /** The table of the most contended locks. Pure. */
 import type { HistoryStatsView, NameStatsView } from "../../../api/types.ts";
+import { counted, duration, number } from "../../../diagnosis/format.ts";
 import { type PageRow, table, under } from "./components.ts";
-import { counted, duration, number, untrustedText } from "./format.ts";
 import { hashOf, type TimeRange } from "./location.ts";
 import { dayMs } from "./time-axis.ts";
+import { untrustedText } from "./untrusted-text.ts";
 import { type Child, part } from "./vdom.ts";
 
 /** The period for a location that has none. */
@@ -21,7 +22,7 @@ export function contentionTable(stats: HistoryStatsView, range: TimeRange | unde
       `Most contended ${range === undefined ? "in the last 24 h" : "in this period"}`,
       ["Name", "Total wait", "Holds"],
       contended.map((item) => rowOf(item, range ?? contentionRange)),
-      "No waits or failed try-locks.",
+      "No waits or failed try-locks to show.",
     ),
     isPartial ? under("Some claims may be uncounted. For details, run holdfast history --stats.") : undefined,
     range !== undefined && (stats.countedSince ?? stats.countedUntil) !== undefined

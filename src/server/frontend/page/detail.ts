@@ -6,6 +6,11 @@ import type {
   PermitHolderView,
   SessionView,
 } from "../../../api/types.ts";
+import { explainName } from "../../../diagnosis/explain.ts";
+import { type ExplanationClock, operandOf } from "../../../diagnosis/explanation.ts";
+import type { NameFacts } from "../../../diagnosis/facts.ts";
+import { itemName } from "../../../diagnosis/facts.ts";
+import { counted, duration, number } from "../../../diagnosis/format.ts";
 import { explanationPanel } from "./attention.ts";
 import {
   commandBlock,
@@ -23,12 +28,9 @@ import {
   tokenBadge,
   under,
 } from "./components.ts";
-import { explainName, type NameFacts } from "./explain.ts";
-import { type ExplanationClock, operandOf } from "./explanation.ts";
-import { counted, duration, number, untrustedText } from "./format.ts";
 import { attemptsTable } from "./jobs.ts";
-import { itemName } from "./model.ts";
 import { localTime } from "./time-axis.ts";
+import { untrustedText } from "./untrusted-text.ts";
 import { type Child, part, type Tree } from "./vdom.ts";
 
 /**
@@ -36,7 +38,12 @@ import { type Child, part, type Tree } from "./vdom.ts";
  * if the caller is not allowed to revoke holds.
  */
 export function namePage(
-  { item, job, changes }: NameFacts & { readonly changes?: readonly FeedEventView[] | undefined },
+  {
+    item,
+    job,
+    changes,
+    isStale = false,
+  }: NameFacts & { readonly changes?: readonly FeedEventView[] | undefined },
   revokeStatus: string | undefined,
   {
     timeline,
@@ -44,7 +51,7 @@ export function namePage(
     clock,
   }: { readonly timeline: Child; readonly zone: string; readonly clock: ExplanationClock },
 ): Child {
-  const explanation = explainName({ item, job }, clock);
+  const explanation = explainName({ item, job, isStale }, clock);
   const { holders, queue = [], queueLength } = item;
   const [first] = holders;
   const sole = holders.length === 1 ? first : undefined;

@@ -1,11 +1,13 @@
 /** Lists the names that are not in use, but have a history or a note. Pure. */
+
+import { itemName } from "../../../diagnosis/facts.ts";
 import { type Bar, finishedBars } from "./bars.ts";
 import { nameLink, type PageRow, table, under } from "./components.ts";
-import { untrustedText } from "./format.ts";
 import { isInList, type ListLocation } from "./location.ts";
-import { itemName, type NamesContent } from "./model.ts";
+import type { NamesContent } from "./model.ts";
 import { localTime } from "./time-axis.ts";
 import { clientOf, endingOf } from "./timeline.ts";
+import { untrustedText } from "./untrusted-text.ts";
 import type { VirtualElement } from "./vdom.ts";
 
 export function idleTable(
@@ -28,7 +30,7 @@ export function idleTable(
     !inUse.has(name) && (lastListed === undefined || name < lastListed);
   const idle = names.filter((name) => isInList(location, name) && isIdle(name)).sort();
   const rows = idle.map((name) => rowOf(name, lastBars.get(name), notes.get(name), zone));
-  const none = isAll ? "No other name has a history or a note." : "Narrow the list to see its idle names.";
+  const none = isAll ? "No idle names to show." : "Narrow the list to see its idle names.";
   return table(isAll ? "Idle" : "Idle (incomplete)", ["Name", "Last used"], rows, none);
 }
 

@@ -1,17 +1,20 @@
 /** Renders the list of monitored jobs, each with a strip of its recent runs, and one job's attempts. Pure. */
 import type { JobRunView, JobsView, JobView } from "../../../api/types.ts";
+import { endOf } from "../../../diagnosis/explain-job.ts";
+import { type ExplanationClock, those } from "../../../diagnosis/explanation.ts";
+import { counted, duration, number } from "../../../diagnosis/format.ts";
 import { nameLink, type PageRow, table, under } from "./components.ts";
-import { endOf } from "./explain-job.ts";
-import { type ExplanationClock, those } from "./explanation.ts";
-import { counted, duration, number, untrustedText } from "./format.ts";
 import { groupedRows, listHeading, pager } from "./lists.ts";
 import { hashOf, type ListLocation } from "./location.ts";
+import { untrustedText } from "./untrusted-text.ts";
 import { type Child, part, type Tree } from "./vdom.ts";
 
 export function jobsPage(jobs: JobsView, location: ListLocation, nowMs: number): Child {
   const rows = jobs.items.map((job) => rowOf(job, nowMs));
   const isFiltered = location.text || location.contains || location.state;
-  const none = isFiltered ? "No job matches." : "No job is monitored. Add --schedule to holdfast run.";
+  const none = isFiltered
+    ? "No job matches."
+    : "No jobs to show. To monitor one, add --schedule to holdfast run.";
   return [
     listHeading("Monitored jobs", location, jobs.counts),
     tableOf(jobs, groupedRows(rows, location), location.cursor ? "No jobs on this page." : none),

@@ -1,7 +1,9 @@
 /** What the lists of locks, jobs and sessions share: filters, directories and paging. Pure. */
+
+import { number } from "../../../diagnosis/format.ts";
 import { heading, type PageRow } from "./components.ts";
-import { number, untrustedText } from "./format.ts";
 import { hashOf, type ListLocation } from "./location.ts";
+import { untrustedText } from "./untrusted-text.ts";
 import { type Child, part } from "./vdom.ts";
 
 function hashWith(location: ListLocation, change: Partial<ListLocation>): string {

@@ -3,6 +3,8 @@
  * HTML, and the browser uses it for each refresh. Both call the API with stale reads, so the page also works
  * without a leader.
  */
+
+import { allNames, createRoleFilter } from "../../../api/access.ts";
 import type {
   ChangesView,
   ClusterView,
@@ -16,18 +18,11 @@ import type {
   SessionView,
   WhoamiView,
 } from "../../../api/types.ts";
+import { itemName, type NamedView, scopeOf } from "../../../diagnosis/facts.ts";
+import { loadAttentionFacts, type ReadView } from "../../../diagnosis/load-facts.ts";
 import { contentionRange } from "./contention.ts";
-import { loadAttentionFacts, type ReadView } from "./load-facts.ts";
 import type { ListLocation, PageLocation, TimeRange } from "./location.ts";
-import {
-  itemName,
-  type NamedView,
-  type NamesContent,
-  type PageContent,
-  type PageData,
-  PageLoadError,
-  rowsMax,
-} from "./model.ts";
+import { type NamesContent, type PageContent, type PageData, PageLoadError, rowsMax } from "./model.ts";
 
 /** Sends a GET request for the path. Rejects if there is no response. */
 export type HttpGet = (path: string) => Promise<{ readonly status: number; readonly body: unknown }>;
@@ -50,14 +45,13 @@ export async function loadPageData(get: HttpGet, location: PageLocation): Promis
     mustGet<WhoamiView>(get, "v1/whoami"),
     mustGet<ClusterView>(get, "v1/cluster"),
   ]);
-  const readable = identity.grants.filter(({ role }) => !["none", "monitor", "backup"].includes(role));
-  const isReader = readable.length > 0;
-  const mayReadAll = readable.some(({ names }) => names === "*");
-  const seen: Omit<PageData, "found"> = { location, cluster, isReader };
+  const scope = scopeOf(identity);
+  const seen: Omit<PageData, "found"> = { location, cluster, scope };
   if (location.kind === "cluster") return { ...seen, found: { kind: "cluster" } };
-  if (!isReader) return { ...seen, found: { kind: "nothing", why: "Viewing locks requires the read role." } };
+  if (scope.length === 0)
+    return { ...seen, found: { kind: "nothing", why: "Viewing locks requires the read role." } };
   const [found, history, stats] = await Promise.all([
-    find(get, location, cluster, mayReadAll).catch((error: unknown): PageContent => {
+    find(get, location, cluster, scope).catch((error: unknown): PageContent => {
       if (!(error instanceof PageLoadError)) throw error;
       return { kind: "nothing", why: explainError(error, location, cluster) };
     }),
@@ -66,20 +60,8 @@ export async function loadPageData(get: HttpGet, location: PageLocation): Promis
   ]);
   if (found.kind !== "name") return { ...seen, found, history, stats };
   const name = itemName(found.item);
-  const isOperator = identity.grants.some((grant) => isForOperators(grant) && covers(grant.names, name));
+  const isOperator = createRoleFilter({ grants: identity.grants }, "operate")(name);
   return { ...seen, found: { ...found, isOperator }, history };
-}
-
-function isForOperators({ role }: WhoamiView["grants"][number]): boolean {
-  return role === "operate" || role === "admin";
-}
-
-/**
- * Mirrors how the server matches names against grants. The server still enforces access; this function only
- * hides controls for actions that would be rejected.
- */
-function covers(names: string, name: string): boolean {
-  return names === "*" || names === name || (names.endsWith("/") && name.startsWith(names));
 }
 
 function explainError(
@@ -98,20 +80,20 @@ function explainError(
 /** After a restart, a node does not know its commit index until a leader contacts it. */
 const noLeaderContact =
   "This node has had no contact with a leader since it started, so it cannot list locks yet. " +
-  "They are stored on disk, and will reappear once a leader is elected.";
+  "They are stored on disk, and will reappear once it reaches a leader.";
 
 async function find(
   get: HttpGet,
   location: Exclude<PageLocation, { kind: "cluster" }>,
   cluster: ClusterView,
-  mayReadAll: boolean,
+  scope: readonly string[],
 ): Promise<PageContent> {
   // For callers that cannot read all names, the API reports every session as unknown, whether or not it exists.
-  if (!mayReadAll && (location.kind === "session" || location.kind === "sessions"))
+  if (!scope.includes(allNames) && (location.kind === "session" || location.kind === "sessions"))
     return { kind: "nothing", why: "Viewing sessions requires the read role for all names." };
   switch (location.kind) {
     case "overview":
-      return loadOverview(get, cluster);
+      return loadOverview(get, cluster, scope);
     case "jobs":
       return { kind: "jobs", jobs: await mustGet(get, stale("v1/jobs", queryOf(location))) };
     case "sessions":
@@ -142,10 +124,14 @@ async function find(
   }
 }
 
-async function loadOverview(get: HttpGet, cluster: ClusterView): Promise<PageContent> {
+async function loadOverview(
+  get: HttpGet,
+  cluster: ClusterView,
+  scope: readonly string[],
+): Promise<PageContent> {
   const read: ReadView = (path, query = {}) => getIfAny(get, stale(path, query));
   const [{ oldest, ...attention }, semaphores] = await Promise.all([
-    loadAttentionFacts(read, cluster),
+    loadAttentionFacts(read, { cluster }, scope),
     mustGet<ListView<SemaphoreView>>(get, stale("v1/semaphores", { limit: rowsMax })),
   ]);
   const first = (items: readonly NamedView[] = []): readonly NamedView[] => items.slice(0, rowsMax);

@@ -1,11 +1,13 @@
 /** Renders the list of locks and semaphores. Pure. */
+
+import { itemName, kindOf, type NamedView } from "../../../diagnosis/facts.ts";
+import { duration, number } from "../../../diagnosis/format.ts";
 import { manyHolders, nameLink, type PageRow, sessionLink, stateOf, table, under } from "./components.ts";
-import { duration, number } from "./format.ts";
 import { idleTable } from "./idle-names.ts";
 import { firstJobs } from "./jobs.ts";
 import { groupedRows, listHeading, pager } from "./lists.ts";
 import type { ListLocation } from "./location.ts";
-import { itemName, kindOf, type NamedView, type NamesContent } from "./model.ts";
+import type { NamesContent } from "./model.ts";
 import { scrolling } from "./timeline.ts";
 import { type Child, part, type VirtualElement } from "./vdom.ts";
 
@@ -15,7 +17,7 @@ export function locksPage(found: NamesContent, location: ListLocation, zone: str
     found.items.map((item) => nameRow(item, "held")),
     location,
   );
-  const none = text || contains || state ? "Nothing in use matches." : "No lock or semaphore is in use.";
+  const none = text || contains || state ? "Nothing in use matches." : "No locks or semaphores to show.";
   return [
     listHeading("Locks", location, { held: undefined, delayed: undefined }),
     found.isAll

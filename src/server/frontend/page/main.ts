@@ -4,10 +4,10 @@
  * kept only in memory, unless the user chooses to keep it for the tab.
  */
 import type { ChangesView } from "../../../api/types.ts";
+import { healthOf } from "../../../diagnosis/health.ts";
 import { watchChart } from "./chart-input.ts";
 import { advanceTimes } from "./clock.ts";
 import type { BannerContent } from "./components.ts";
-import { healthOf } from "./health.ts";
 import { HistoryCache } from "./history-cache.ts";
 import { keepToken, keptToken } from "./kept-token.ts";
 import { type HttpGet, loadPageData } from "./load.ts";
@@ -230,7 +230,7 @@ function recordError({ status, message }: PageLoadError): void {
 }
 
 function draw(): void {
-  const cannotRead = seen !== undefined && !seen.isReader;
+  const cannotRead = seen !== undefined && seen.scope.length === 0;
   const state: PageState = {
     seen: seen && failure === undefined ? asOfNow(seen) : seen,
     at: seen === undefined ? "" : seenAt.toLocaleTimeString(),

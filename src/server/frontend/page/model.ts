@@ -12,15 +12,14 @@ import type {
   SemaphoreView,
   SessionView,
 } from "../../../api/types.ts";
+import type { AttentionFacts, NamedView } from "../../../diagnosis/facts.ts";
 import type { PageLocation } from "./location.ts";
-
-export type NamedView = LockView | SemaphoreView;
 
 export interface PageData {
   readonly location: PageLocation;
   readonly cluster: ClusterView;
-  /** True if the caller may read at least some locks. */
-  readonly isReader: boolean;
+  /** The names and prefixes that the caller may read. */
+  readonly scope: readonly string[];
   readonly found: PageContent;
   /** The timeline's claims. Undefined if the location has no timeline or the node provided no history. */
   readonly history?: HistoryView | undefined;
@@ -66,16 +65,6 @@ export type PageContent =
   /** `why` is a sentence that explains why there is nothing to show. */
   | { readonly kind: "nothing"; readonly why: string };
 
-export interface AttentionFacts {
-  readonly cluster: ClusterView;
-  /** The first page, which starts with the overdue and failing jobs. */
-  readonly jobs?: JobsView | undefined;
-  /** The names with the longest waits and delays. */
-  readonly names: readonly NamedView[];
-  /** Sentences that say what was not checked. */
-  readonly omitted: readonly string[];
-}
-
 export interface NamesContent {
   readonly kind: "names";
   /** The resources in use, sorted by name. */
@@ -96,14 +85,6 @@ export interface NamesContent {
 export function wallMsOf({ found, history }: PageData): number | undefined {
   const at = ("jobs" in found ? found.jobs?.at : found.kind === "name" ? found.at : undefined) ?? history?.at;
   return at === undefined ? undefined : Date.parse(at);
-}
-
-export function kindOf(item: NamedView): "lock" | "semaphore" {
-  return "lock" in item ? "lock" : "semaphore";
-}
-
-export function itemName(item: NamedView): string {
-  return "lock" in item ? item.lock : item.semaphore;
 }
 
 /** The node responded with an error instead of the data. */

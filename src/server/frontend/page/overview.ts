@@ -1,20 +1,23 @@
 /** Renders the overview's tables: the first jobs, and the longest waits and holds. Pure. */
 import type { HistoryStatsView, ListView, SemaphoreView } from "../../../api/types.ts";
-import { isAfterLoss, nameLink, table } from "./components.ts";
+import type { NamedView } from "../../../diagnosis/facts.ts";
+import { isAfterLoss } from "../../../diagnosis/facts.ts";
+import { number } from "../../../diagnosis/format.ts";
+import { nameLink, table } from "./components.ts";
 import { contentionTable } from "./contention.ts";
-import { number } from "./format.ts";
 import { firstJobs } from "./jobs.ts";
 import { resourceTable } from "./locks.ts";
-import { type NamedView, type PageContent, rowsMax } from "./model.ts";
+import { type PageContent, rowsMax } from "./model.ts";
 import { type Child, part } from "./vdom.ts";
 
 export function overviewTables(
-  { held, waited, closed = [], jobs, semaphores }: PageContent & { readonly kind: "overview" },
+  { held, waited, closed = [], jobs, semaphores, attention }: PageContent & { readonly kind: "overview" },
   stats: HistoryStatsView | undefined,
   nowMs: number,
 ): Child {
+  const isComplete = (attention?.omitted.length ?? 0) === 0;
   const lost = closed.filter(isAfterLoss);
-  const none = "No locks are held. To hold one for a minute, run:";
+  const none = isComplete ? "No locks are held. To hold one for a minute, run:" : "No holds to show.";
   return [
     firstJobs(jobs, { kind: "jobs", text: "" }, nowMs),
     part(
@@ -23,7 +26,7 @@ export function overviewTables(
       part(
         "div",
         {},
-        resourceTable(longest("Longest waits", waited), "waited", waited, "No waiters."),
+        resourceTable(longest("Longest waits", waited), "waited", waited, "No waiters to show."),
         lost.length > 0
           ? resourceTable(longest("In lock-delay after the holder was lost", lost), "held", lost, "")
           : undefined,
@@ -34,7 +37,7 @@ export function overviewTables(
         "div",
         {},
         resourceTable(longest("Longest holds", held), "held", held, none),
-        held.length > 0 ? undefined : demoCommand,
+        held.length > 0 || !isComplete ? undefined : demoCommand,
       ),
     ),
   ];

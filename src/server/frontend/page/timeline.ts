@@ -1,11 +1,12 @@
 /** The timeline of a lock or prefix: a chart, the details of the selected claim, and the same claims as a table. Pure. */
 import type { HistoryGapView, HistoryView } from "../../../api/types.ts";
+import { counted, duration, number } from "../../../diagnosis/format.ts";
 import { type Bar, finishedBars, liveBars, rowsOf } from "./bars.ts";
 import { nameLink, type PageRow, table, tokenBadge, under } from "./components.ts";
-import { counted, duration, number, untrustedText } from "./format.ts";
 import { hashOf, isInList, type TimelineLocation } from "./location.ts";
 import { dayMs, hourMs, localTime, type Span } from "./time-axis.ts";
 import { chartOf, legend } from "./timeline-chart.ts";
+import { untrustedText } from "./untrusted-text.ts";
 import { type Child, part, type Tree, type VirtualElement } from "./vdom.ts";
 
 export interface Timeline {

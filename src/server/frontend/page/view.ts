@@ -1,14 +1,14 @@
 /** Renders the page from the latest cluster data. The server and the browser use the same functions. Pure. */
 import type { ClusterView } from "../../../api/types.ts";
+import { attentionOf } from "../../../diagnosis/explain.ts";
+import type { ExplanationClock } from "../../../diagnosis/explanation.ts";
+import { describeScope } from "../../../diagnosis/facts.ts";
+import { hasLeaderContact, healthOf } from "../../../diagnosis/health.ts";
 import { attentionPanel } from "./attention.ts";
 import { clusterPage, clusterSummary } from "./cluster.ts";
 import { type BannerContent, banner, heading } from "./components.ts";
 import { contentionTable } from "./contention.ts";
 import { namePage, sessionPage } from "./detail.ts";
-import { attentionOf } from "./explain.ts";
-import type { ExplanationClock } from "./explanation.ts";
-import { untrustedText } from "./format.ts";
-import { healthOf } from "./health.ts";
 import { jobsPage } from "./jobs.ts";
 import type { PageLocation } from "./location.ts";
 import { locksPage } from "./locks.ts";
@@ -17,6 +17,7 @@ import { overviewTables } from "./overview.ts";
 import { sessionsPage } from "./sessions.ts";
 import { localTime } from "./time-axis.ts";
 import { timelineOf } from "./timeline.ts";
+import { untrustedText } from "./untrusted-text.ts";
 import { type Child, part, type Tree } from "./vdom.ts";
 
 export interface PageState {
@@ -82,6 +83,7 @@ export function pageOf(state: PageState): readonly Tree[] {
         failure === undefined ? health(seen) : banner("bad", failure),
       ),
       tokenPrompt === undefined ? undefined : tokenForm(tokenPrompt),
+      seen && caveatsOf(seen),
       seen && contentOf(seen, state),
     ),
   ];
@@ -129,6 +131,18 @@ function health(seen: PageData | undefined): Child {
   if (seen === undefined) return undefined;
   const found = healthOf(seen.cluster);
   return found.level === "good" ? undefined : banner(found.level, found);
+}
+
+function caveatsOf({ cluster, scope, found }: PageData): Child {
+  const outdated = `This is the last state that ${cluster.node} knows. Since then, holders may have stopped or changed, and jobs may have run.`;
+  // The overview names the scope with its findings.
+  const hidden = found.kind === "names" || found.kind === "jobs" ? describeScope(scope) : undefined;
+  return part(
+    "div",
+    {},
+    hasLeaderContact(cluster) ? undefined : part("p", { class: "panel" }, outdated),
+    hidden && part("p", { class: "none" }, untrustedText(hidden)),
+  );
 }
 
 function tokenForm(error: string): Tree {
@@ -194,7 +208,11 @@ function contentOf(seen: PageData, state: PageState): Child {
     case "session":
       return sessionPage(found.session, hasLeader);
     case "name":
-      return namePage(found, found.isOperator === true ? revokeStatus : undefined, { timeline, zone, clock });
+      return namePage(
+        { ...found, isStale: !isCurrent || !hasLeaderContact(cluster) },
+        found.isOperator === true ? revokeStatus : undefined,
+        { timeline, zone, clock },
+      );
   }
 }
 

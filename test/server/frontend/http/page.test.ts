@@ -59,24 +59,13 @@ describe("the status page", () => {
     await served.server.close();
   });
 
-  it("serves every module that its script imports, and no other file", async () => {
+  it("serves a script that imports nothing, and no other file", async () => {
     const served = await serve(stubNode());
-    const found = new Set(["main.js"]);
-    for (const name of found) {
-      const response = await fetch(`${served.url}/page/${name}`);
-      const text = await response.text();
-      expect([name, response.status, response.headers.get("content-type")]).toEqual([
-        name,
-        200,
-        "text/javascript; charset=utf-8",
-      ]);
-      for (const [, imported = ""] of text.matchAll(/^(?:import|export) .*?from "([^"]+)";$/gms)) {
-        expect(imported).toMatch(/^\.\/[a-z-]+\.js$/);
-        found.add(imported.slice(2));
-      }
-    }
 
-    expect(found.size).toBeGreaterThan(5);
+    const response = await fetch(`${served.url}/page/main.js`);
+
+    expect(response.headers.get("content-type")).toBe("text/javascript; charset=utf-8");
+    expect(await response.text()).not.toMatch(/^import /m);
     for (const name of ["main.ts", "main.js.map", "main.d.ts", "..%2Fserver.js", "__proto__"])
       expect((await served.request("GET", `/page/${name}`)).body["code"]).toBe("not-found");
     await served.server.close();
@@ -133,8 +122,8 @@ describe("the status page of an unhealthy node", () => {
 
     const { html } = await pageOf(served);
 
-    expect(html).toContain("Quorum lost: this node cannot grant, renew or release locks.");
-    expect(html).toContain("No locks are held.");
+    expect(html).toContain("cannot reach a quorum.");
+    expect(html).toContain("Longest holds");
     await served.server.close();
   });
 

@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { counted, duration, listed } from "../../../../src/server/frontend/page/format.ts";
+import { counted, duration, listed } from "../../../../src/diagnosis/format.ts";
 import { hashOf, type PageLocation, parseLocation } from "../../../../src/server/frontend/page/location.ts";
 
 const second = 1_000;

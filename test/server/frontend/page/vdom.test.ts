@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { untrustedText } from "../../../../src/server/frontend/page/format.ts";
+import { untrustedText } from "../../../../src/server/frontend/page/untrusted-text.ts";
 import { htmlOf, part } from "../../../../src/server/frontend/page/vdom.ts";
 
 describe("rendering the virtual DOM to HTML", () => {

@@ -23,7 +23,7 @@ function textOf(
   found: PageContent,
   more: { readonly leader?: undefined } = {},
 ): string {
-  const seen = { location, cluster: { ...cluster, ...more } as ClusterView, isReader: true, found };
+  const seen = { location, cluster: { ...cluster, ...more } as ClusterView, scope: ["*"], found };
   return htmlOf(part("body", {}, pageOf({ seen, at: "" }))).replace(/<[^>]*>/g, "");
 }
 

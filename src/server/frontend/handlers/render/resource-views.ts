@@ -9,7 +9,7 @@ import type {
 } from "../../../../api/types.ts";
 import { barrierBlock, freePermits } from "../../../../core/locks/barriers.ts";
 import { visibleNote } from "../../../../core/locks/note-store.ts";
-import { firstBlockedWaiter } from "../../../../core/locks/oldest.ts";
+import { firstBlockedWaiter, isStandby } from "../../../../core/locks/oldest.ts";
 import {
   type Barrier,
   type Claim,
@@ -211,7 +211,7 @@ function queuedView(
     claimId: claim.id,
     sessionRef: claim.session.ref,
     ...ownerView(claim.terms.owner),
-    ...(state.standbys.has(claim.id) && { standby: true }),
+    ...(isStandby(state, claim) && { standby: true }),
     waitedMs: Math.max(0, clusterTimeMs - claim.enqueuedAt),
     label: claim.session.label,
     ...tokenView(claim.session.realm),

@@ -1,23 +1,32 @@
 /** Explains a monitored job: what failed, where and when, whether a retry is running, and when it is due. Pure. */
-import type { JobRunView, JobView } from "../../../api/types.ts";
+import type { JobRunView, JobView } from "../api/types.ts";
+import { longWaitMs } from "./explain-lock.ts";
 import { type Explanation, type ExplanationClock, type NextStep, operandOf, those } from "./explanation.ts";
+import type { NamedView } from "./facts.ts";
 import { duration, listed, number } from "./format.ts";
 
 /** `isLockBusy` means that the lock is unavailable, which may be why no attempt has started. */
-export function explainJob(job: JobView, clock: ExplanationClock, isLockBusy = false): Explanation {
+export function explainJob(
+  job: JobView,
+  clock: ExplanationClock,
+  isLockBusy = false,
+  queueProblem?: QueueProblem,
+): Explanation {
   const { name, failures, runs } = job;
   // No write marks the moment at which a job becomes overdue, so the view may be older than that.
   const state = clock.nowMs > Date.parse(job.overdueAt) ? "overdue" : job.state;
   const failure = failures > 0 ? runs.find(({ outcome }) => outcome !== "succeeded") : undefined;
-  const problem = problemOf(job, state, clock);
+  const ownProblem = problemOf(job, state, clock);
+  const problem =
+    ownProblem === "none" || ownProblem === "unstarted" ? (queueProblem ?? ownProblem) : ownProblem;
   const cause =
     problem === "failed" && failure !== undefined ? `an attempt ${endOf(failure)}` : causes[problem];
   return {
     kind: "job",
     name,
     state,
-    level: problem === "none" ? "ok" : "error",
-    summary: `${name} is ${state}${cause && `: ${cause}`}.`,
+    level: problem === "none" ? "ok" : ownProblem === "none" ? "warning" : "error",
+    summary: `${name} is ${state}${cause && `${ownProblem === "none" ? ", but" : ":"} ${cause}`}.`,
     details: those(
       failure && describeFailure(failure, clock),
       failures > 1 && `${number(failures)} attempts in a row have not succeeded.`,
@@ -26,7 +35,7 @@ export function explainJob(job: JobView, clock: ExplanationClock, isLockBusy = f
       describeDeadline(job, clock),
     ),
     stderr: failure?.error,
-    steps: stepsFor(job, problem, isLockBusy),
+    steps: those(...stepsFor(job, problem, isLockBusy), queueProblem === "backlog" && backlogStep),
   };
 }
 
@@ -35,10 +44,32 @@ const causes = {
   failed: "an attempt did not succeed",
   unfinished: "its attempt has not finished",
   unstarted: "it has not run since it became due",
+  blocked: "a run is waiting for its lock",
+  backlog: "its runs are piling up",
   clock: "its record has a time in the future",
 } as const;
 
 type JobProblem = keyof typeof causes;
+
+type QueueProblem = "blocked" | "backlog";
+
+/** Spare hosts normally wait for a running attempt. Each has one run then, or several that started together. */
+export function queueProblemOf(
+  { runningSince, state }: JobView,
+  { queue = [] }: NamedView,
+): QueueProblem | undefined {
+  const runs = queue.filter(({ standby }) => standby);
+  const [first] = runs;
+  if (first === undefined || (first.waitedMs < longWaitMs && state !== "overdue")) return undefined;
+  const hasBacklog = runs.some((older) =>
+    runs.some(({ label, waitedMs }) => label === older.label && older.waitedMs - waitedMs > longWaitMs / 2),
+  );
+  return hasBacklog ? "backlog" : runningSince === undefined ? "blocked" : undefined;
+}
+
+const backlogStep: NextStep = {
+  text: "One host has several runs waiting. To prevent such a backlog, limit their wait to less than the job's interval (-w).",
+};
 
 function problemOf(job: JobView, state: JobView["state"], { nowMs }: ExplanationClock): JobProblem {
   if (state !== "overdue") return state === "failing" ? "failed" : "none";
@@ -111,7 +142,10 @@ function stepsFor(
   const rerun = `start the job's command again${isDone ? ", with --rerun" : ""}. The alert clears when it succeeds.`;
   switch (problem) {
     case "none":
+    case "backlog":
       return [];
+    case "blocked":
+      return [{ text: "The waiting run starts by itself once it gets the lock." }];
     case "clock":
       return [{ text: `Correct the members' clocks, then ${rerun}`, command: "holdfast cluster status" }];
     case "unfinished":
@@ -134,7 +168,7 @@ function stepsFor(
         {
           text: isLockBusy
             ? `The job cannot start until its lock is free. If no run is waiting by then, ${rerun}`
-            : `Check that the scheduler is running on the job's hosts, and read its log or mail for errors.${schedule === undefined ? " If the job has a key, check that it changes: a skipped run does not count." : ""} Then ${rerun}`,
+            : `Check that the scheduler is running on the job's hosts, and read its log or mail for errors.${schedule === undefined ? " If the job has a key, check that it changes: a skipped run does not count." : ` Check that it uses the time zone ${schedule.timeZone}.`} Then ${rerun}`,
         },
         {
           text: "If the job is retired, stop monitoring it.",

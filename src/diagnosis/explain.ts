@@ -1,17 +1,11 @@
 /** Explains one name, and lists what needs attention. `holdfast why` and the status page share both. Pure. */
-import type { ClusterView, JobView } from "../../../api/types.ts";
-import { explainJob } from "./explain-job.ts";
+import type { ClusterView } from "../api/types.ts";
+import { explainJob, queueProblemOf } from "./explain-job.ts";
 import { explainLock } from "./explain-lock.ts";
 import { type Explanation, type ExplanationClock, type NextStep, operandOf, those } from "./explanation.ts";
-import { counted, listed, number } from "./format.ts";
-import { healthOf } from "./health.ts";
-import type { AttentionFacts, NamedView } from "./model.ts";
-
-export interface NameFacts {
-  readonly item: NamedView;
-  /** Undefined unless the lock is a monitored job. */
-  readonly job?: JobView | undefined;
-}
+import { type AttentionFacts, type ClusterFacts, itemName, kindOf, type NameFacts } from "./facts.ts";
+import { listed, number } from "./format.ts";
+import { hasLeaderContact, healthOf } from "./health.ts";
 
 export interface Attention {
   /** Errors come first. */
@@ -19,10 +13,19 @@ export interface Attention {
   readonly omitted: readonly string[];
 }
 
-export function explainName({ item, job }: NameFacts, clock: ExplanationClock): Explanation {
-  const lock = explainLock(item, clock, job?.state === "overdue");
-  if (job === undefined) return lock;
-  const own = explainJob(job, clock, lock.state !== "free");
+export function explainName(facts: NameFacts, clock: ExplanationClock): Explanation {
+  const { item, job } = facts;
+  if (facts.isStale === true) return explainStale(facts);
+  if (job === undefined) {
+    const alone = explainLock(item, clock);
+    // A mistyped name looks like a free lock.
+    return alone.kind === "lock" && alone.state === "free"
+      ? { ...alone, details: ["No monitored job has this exact name."] }
+      : alone;
+  }
+  const queueProblem = queueProblemOf(job, item);
+  const lock = explainLock(item, clock, job.state === "overdue" || queueProblem !== undefined);
+  const own = explainJob(job, clock, lock.state !== "free", queueProblem);
   if (lock.state === "free") return own;
   return {
     ...own,
@@ -32,24 +35,38 @@ export function explainName({ item, job }: NameFacts, clock: ExplanationClock): 
   };
 }
 
-export function attentionOf(
-  { cluster, jobs, names, omitted }: AttentionFacts,
-  clock: ExplanationClock,
-): Attention {
+/** The holder may have stopped, and the job may have run, so old facts support no advice. */
+function explainStale({ item, job }: NameFacts): Explanation {
+  const name = itemName(item);
+  return {
+    kind: job === undefined ? kindOf(item) : "job",
+    name,
+    state: "unknown",
+    level: "warning",
+    summary: `The current state of ${name} is unknown.`,
+    details: [],
+    steps: [{ text: "Query the other members.", command: `holdfast why ${operandOf(name)}` }],
+  };
+}
+
+export function attentionOf(facts: AttentionFacts, clock: ExplanationClock): Attention {
+  const { cluster, names, omitted } = facts;
   const all = [
-    explainCluster(cluster),
-    ...explainLimits(cluster),
-    ...(jobs?.items ?? []).map((job) => explainJob(job, clock)),
-    ...names.map((item) => explainLock(item, clock)),
+    explainCluster(facts),
+    ...(hasLeaderContact(cluster) ? explainLimits(cluster) : []),
+    ...names.map((name) => explainName(name, clock)),
   ];
-  const unlisted = jobs === undefined ? 0 : jobs.counts.overdue + jobs.counts.failing - jobs.items.length;
   return {
     items: ["error", "warning"].flatMap((wanted) => all.filter(({ level }) => level === wanted)),
-    omitted: those(
-      ...omitted,
-      unlisted > 0 && `${counted(unlisted, "more job is", "more jobs are")} overdue or failing.`,
-    ),
+    omitted,
   };
+}
+
+/** The verdict if no item needs attention. */
+export function allClearOf({ omitted }: Attention): string {
+  return omitted.length === 0
+    ? "Nothing needs attention."
+    : "No problem was found, but the check was incomplete.";
 }
 
 const levels = {
@@ -58,8 +75,8 @@ const levels = {
   bad: ["error", "unavailable"],
 } as const;
 
-function explainCluster(cluster: ClusterView): Explanation {
-  const health = healthOf(cluster);
+function explainCluster({ cluster, responders }: ClusterFacts): Explanation {
+  const health = healthOf(cluster, responders);
   const [level, state] = levels[health.level];
   return {
     kind: "cluster",

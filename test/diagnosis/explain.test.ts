@@ -1,9 +1,9 @@
 /** Tests the explanations that `holdfast why` and the status page share. */
 import { execFileSync } from "node:child_process";
 import { describe, expect, it } from "vitest";
-import type { HolderView, JobView, LockView } from "../../../../src/api/types.ts";
-import { explainName } from "../../../../src/server/frontend/page/explain.ts";
-import { operandOf } from "../../../../src/server/frontend/page/explanation.ts";
+import type { HolderView, JobView, LockView } from "../../src/api/types.ts";
+import { explainName } from "../../src/diagnosis/explain.ts";
+import { operandOf } from "../../src/diagnosis/explanation.ts";
 
 const at = (time: string) => `2027-01-04T${time}:00.000Z`;
 const clock = {

@@ -1,7 +1,7 @@
 /** Tests the status page's health summary. The summary first states whether locks can be granted. */
 import { describe, expect, it } from "vitest";
-import type { ClusterView, MemberView } from "../../../../src/api/types.ts";
-import { healthOf } from "../../../../src/server/frontend/page/health.ts";
+import type { ClusterView, MemberView } from "../../src/api/types.ts";
+import { healthOf } from "../../src/diagnosis/health.ts";
 
 function memberOf(id: string, more: Partial<MemberView> = {}): MemberView {
   return { id, incarnation: "0", http: `http://${id}:7400`, role: "follower", state: "up", ...more };
@@ -50,10 +50,15 @@ describe("the cluster health summary", () => {
         "Degraded: n2 unreachable from n1. The cluster is still available. Leader: n1.",
       ]
     `);
-    expect(one.advice[0]).toMatchInlineSnapshot(
-      `"Restart n2 soon. If one more member fails, quorum is lost and no locks can be granted."`,
+    expect(one.advice).toMatchInlineSnapshot(
+      `
+      [
+        "Restart n2 if it has stopped or hangs. Otherwise repair its network connection.",
+        "If one more member fails, quorum is lost and no locks can be granted.",
+      ]
+    `,
     );
-    expect(five.advice[0]).toContain("can tolerate 1 more failure");
+    expect(five.advice[1]).toContain("can tolerate 1 more failure");
   });
 
   it("reports bad health without a quorum, even before the old leader steps down", () => {
@@ -62,17 +67,62 @@ describe("the cluster health summary", () => {
     for (const leader of [undefined, "n1"]) {
       const { level, title, advice } = healthOf(clusterOf(leader, members));
 
-      expect([level, title]).toEqual(["bad", "Quorum lost: this node cannot grant, renew or release locks."]);
+      expect([level, title]).toEqual(["bad", "n1 cannot reach a quorum."]);
       expect(advice[0]).toBe(
         "n1 can reach 1 of 3 members, including itself; a quorum needs 2. Unreachable: n2 and n3.",
       );
-      expect(advice.join(" ")).toContain("keep their locks but cannot renew them");
-      expect(advice.join(" ")).toContain("Check http://n2:7400 and http://n3:7400");
+      expect(advice.join(" ")).toContain("check http://n2:7400 and http://n3:7400");
     }
   });
 
   it("distinguishes an election from a lost quorum", () => {
     expect(healthOf(clusterOf(undefined, [n1, n2, memberOf("n3", down)])).level).toBe("weak");
+  });
+
+  it("advises admitting a replacement that is waiting to join", () => {
+    const joining = [{ id: "n3", incarnation: "1", peer: "n3:7410", http: "http://n3:7400" }];
+
+    expect(
+      healthOf({ ...clusterOf("n1", [n1, n2, memberOf("n3", down)]), joining }).advice[0],
+    ).toMatchInlineSnapshot(`"A new n3 is waiting to join. Admit it with: holdfast cluster replace n3"`);
+  });
+
+  it("does not take a follower's view for the leader's", () => {
+    const members = [n1, n2, memberOf("n3", down)];
+
+    expect(["n2", "n3"].map((leader) => healthOf(clusterOf(leader, members)))).toMatchInlineSnapshot(`
+      [
+        {
+          "advice": [
+            "This is only the view of n1. Before you restart n3, check the leader's status page.",
+          ],
+          "level": "weak",
+          "title": "Degraded: n3 unreachable from n1. The cluster is still available. Leader: n2.",
+        },
+        {
+          "advice": [
+            "It can reach a quorum, but not n3. An election usually completes within two seconds.",
+            "If this persists, check /readyz on n1 and the members' logs.",
+          ],
+          "level": "weak",
+          "title": "n1 has no contact with a leader.",
+        },
+      ]
+    `);
+  });
+
+  it("distinguishes members that are running from those that are silent", () => {
+    const cluster = clusterOf(undefined, [n1, memberOf("n2", down), memberOf("n3", down)]);
+
+    expect(healthOf(cluster, ["n1", "n2"]).advice).toMatchInlineSnapshot(`
+      [
+        "n1 can reach 1 of 3 members, including itself; a quorum needs 2. Unreachable: n2 and n3.",
+        "n2 responded to this command, also without a leader. Check the network between the members' peer addresses.",
+        "This command got no status from n3 either, but this host may be cut off too. Start any that are down. If they are running, check the network before you restart one.",
+        "Clients that cannot reach a quorum cannot acquire or renew locks. Each stops relying on its locks when its lease expires, and holdfast run stops its command and exits with 90.",
+        "Only if most members have lost their data for good, see docs/operations/backup-and-recovery.md.",
+      ]
+    `);
   });
 
   it("ignores learners", () => {
@@ -105,7 +155,8 @@ describe("the cluster health summary", () => {
       `);
       expect(advice).toMatchInlineSnapshot(`
         [
-          "The membership change in progress will remove n3. If one more member fails, quorum is lost and no locks can be granted.",
+          "The membership change in progress will remove n3.",
+          "If one more member fails, quorum is lost and no locks can be granted.",
         ]
       `);
     });

@@ -2,11 +2,10 @@
  * Explains a lock or semaphore: who holds it, what that holder waits for, or which delay blocks it. Any advice to
  * revoke a hold says whether its holder is alive. Pure.
  */
-import type { BlockerView, HolderView, WaitsForView } from "../../../api/types.ts";
-import { isAfterLoss } from "./components.ts";
+import type { BlockerView, HolderView, WaitsForView } from "../api/types.ts";
 import { type Explanation, type ExplanationClock, type NextStep, operandOf, those } from "./explanation.ts";
+import { isAfterLoss, itemName, kindOf, type NamedView } from "./facts.ts";
 import { counted, duration, number } from "./format.ts";
-import { itemName, kindOf, type NamedView } from "./model.ts";
 
 /** A wait or a delay needs attention from this length on. */
 export const longWaitMs = 60_000;

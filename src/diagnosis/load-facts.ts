@@ -1,0 +1,106 @@
+/** Loads what `explain.ts` needs. The status page reads from its own node, and `holdfast why` from the leader. */
+import type { JobsView, JobView, OldestView } from "../api/types.ts";
+import { longWaitMs } from "./explain-lock.ts";
+import { those } from "./explanation.ts";
+import {
+  type AttentionFacts,
+  type ClusterFacts,
+  describeScope,
+  isAfterLoss,
+  itemName,
+  kindOf,
+  type NamedView,
+  type NameFacts,
+} from "./facts.ts";
+import { counted } from "./format.ts";
+import { hasLeaderContact } from "./health.ts";
+
+/** Resolves with the response's body, or with undefined if there is no such object or route. */
+export type ReadView = <View extends object>(
+  path: string,
+  query?: Readonly<Record<string, string>>,
+) => Promise<View | undefined>;
+
+/** Of jobs, and of locks. */
+const listedMax = 10;
+
+export const uncheckedWithoutLeader =
+  "Jobs and locks were not checked, which requires contact with a leader.";
+
+export async function loadAttentionFacts(
+  read: ReadView,
+  source: ClusterFacts,
+  scope: readonly string[],
+): Promise<AttentionFacts & { readonly oldest?: OldestView | undefined }> {
+  if (scope.length === 0) return { ...source, names: [], omitted: those(describeScope(scope)) };
+  const [jobs, oldest] = await Promise.all([
+    read<JobsView>("v1/jobs", { limit: `${listedMax}` }),
+    read<OldestView>("v1/oldest", { limit: "100" }),
+  ]);
+  if (!hasLeaderContact(source.cluster))
+    return {
+      ...source,
+      jobs,
+      oldest,
+      names: [],
+      omitted: those(uncheckedWithoutLeader, describeScope(scope)),
+    };
+  const jobPaths =
+    jobs?.items.filter((job) => isUnsettled(job, jobs.at)).map(({ name }) => pathOf("lock", name)) ?? [];
+  const lockPaths = [
+    ...new Set(suspectsIn(oldest, jobs).map((item) => pathOf(kindOf(item), itemName(item)))),
+  ].filter((path) => !jobPaths.includes(path));
+  const names = those(
+    ...(await Promise.all(
+      [...jobPaths, ...lockPaths.slice(0, listedMax)].map((path) => loadName(read, path, jobs)),
+    )),
+  );
+  const listed = names.filter(({ job }) => job?.state === "overdue" || job?.state === "failing").length;
+  const unlisted = jobs === undefined ? 0 : jobs.counts.overdue + jobs.counts.failing - listed;
+  const omitted = those(
+    describeScope(scope),
+    lockPaths.length > listedMax && "More locks have waiters or are blocked, and were not checked.",
+    unlisted > 0 && `${counted(unlisted, "more job is", "more jobs are")} overdue or failing.`,
+  );
+  return { ...source, jobs, oldest, names, omitted };
+}
+
+function pathOf(kind: string, name: string): string {
+  return `v1/${kind}s/${encodeURIComponent(name)}`;
+}
+
+function isUnsettled({ state, schedule }: JobView, now: string): boolean {
+  return state !== "ok" || (schedule !== undefined && Date.parse(schedule.dueAt) < Date.parse(now));
+}
+
+function suspectsIn(oldest: OldestView | undefined, jobs: JobsView | undefined): readonly NamedView[] {
+  const { waited = [], closed = [], held = [] } = oldest ?? {};
+  const hasLongWait = ({ waitedMs = 0 }: NamedView): boolean => waitedMs >= longWaitMs;
+  const mayBeJob = (item: NamedView): boolean =>
+    jobs?.cursor !== undefined || jobIn(jobs, item) !== undefined;
+  return [
+    ...waited.filter(hasLongWait),
+    ...closed.filter(
+      (item) => isAfterLoss(item) && (!("lock" in item) || (item.availableInMs ?? 0) >= longWaitMs),
+    ),
+    // A job's runs wait as standbys, which `waited` leaves out.
+    ...held.filter((item) => hasLongWait(item) && mayBeJob(item)),
+  ];
+}
+
+function jobIn(jobs: JobsView | undefined, item: NamedView): JobView | undefined {
+  return jobs?.items.find(({ name }) => name === itemName(item));
+}
+
+/** A list has neither the queue, the holders' leases nor the hand-backs. */
+async function loadName(
+  read: ReadView,
+  path: string,
+  jobs: JobsView | undefined,
+): Promise<NameFacts | undefined> {
+  const item = await read<NamedView>(path);
+  if (item === undefined) return undefined;
+  const job = jobIn(jobs, item);
+  if (job !== undefined || jobs?.cursor === undefined) return { item, job };
+  return { item, job: jobIn(await read<JobsView>("v1/jobs", { name: itemName(item) }), item) };
+}
