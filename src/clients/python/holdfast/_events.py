@@ -48,7 +48,7 @@ class CallEvent:
     """An `acquire`, a `with` block or a `once` has finished."""
 
     name: str
-    outcome: str  # See "Measuring" in docs/reference/other-languages.md.
+    outcome: str  # See "Measuring" in docs/reference/clients.md.
     duration: float  # Seconds, including the wait, and a block's work and release.
 
 

@@ -1,4 +1,4 @@
-/** Reports each finished call to the client's `onCall` hook (docs/reference/other-languages.md, "Measuring"). */
+/** Reports each finished call to the client's `onCall` hook (docs/reference/clients.md, "Measuring"). */
 import type { ClientHost } from "../transport/host.ts";
 import { callHook } from "../values/call-hook.ts";
 import { HoldfastError } from "../values/errors.ts";

@@ -42,7 +42,7 @@ export const reasons: Readonly<Record<string, Described<string>>> = {
   } satisfies Described<SessionEndReason>,
   "Lost locks in the TypeScript client, besides those of ended claims": {
     lapsed:
-      "No keepalive succeeded before the client's deadline. The message [says why](other-languages.md#keepalives).",
+      "No keepalive succeeded before the client's deadline. The message [says why](clients.md#keepalives).",
     closed: "The client was closed.",
   },
   "401 unauthenticated": {
