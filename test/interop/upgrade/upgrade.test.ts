@@ -73,6 +73,12 @@ for (const release of releases.slice(-2))
     hasNotes = true;
     await serveFrom(n3);
 
+    // Each node replays entries from before the upgrade, while the workload continues.
+    await Promise.all(cluster.nodes.map((node) => node.stop()));
+    for (const node of cluster.nodes) node.start();
+    for (const node of cluster.nodes) await cluster.ready(node);
+    await serveFrom(n3);
+
     // The state also survives a snapshot in the newest layout.
     expectLongLivedClaims(await takeSnapshot(n1), hasNotes);
     await restart(cluster, n1);
