@@ -265,18 +265,26 @@ export function planOf(seed: number): Plan {
   return { ...plan, ...inequalityOf(seed, plan) };
 }
 
-/** In 40% of eligible seeds, the members differ in their limits and clocks. In a fifth of those, some lack memory. */
-function inequalityOf(seed: number, { members, joiners, logBytes }: Plan): Partial<Plan> {
+/** In 40% of eligible seeds, the members differ in their limits and clocks. In a fifth of those, also in memory. */
+function inequalityOf(seed: number, { members, joiners, logBytes, faults }: Plan): Partial<Plan> {
   const random = createPrng(seed, "inequality");
   if (!random.chance(0.4)) return {};
-  const lacksMemory = random.chance(0.2);
-  const traits = Array.from({ length: members + joiners }, () => ({
+  const differsInMemory = random.chance(0.2) && members > 1;
+  const { stateBytes = Infinity, ...workload } = memoryPressurePlan;
+  const traits = Array.from({ length: members + joiners }, (_, i) => ({
     logBytes: logBytes * random.pick([1, 1, 4]),
     jobsMax: random.pick([1, 1_000]),
     hasWrongClock: random.chance(0.25),
-    ...(lacksMemory && { stateBytes: random.pick([25_000, 60_000, 1 << 30]) }),
+    ...(differsInMemory && { stateBytes: i === 0 ? 15_000 : random.pick([stateBytes, 1 << 30]) }),
   }));
-  return { ...(lacksMemory && memoryPressurePlan), traits };
+  if (!differsInMemory) return { traits };
+  // The first member is too small for the workload, so all others must recover for the cluster to have room.
+  const transient = faults.filter((kind) => !["wipe", "bit-rot", "sync-error"].includes(kind));
+  return { ...workload, traits, joiners: 0, staysBroken: false, faults: transient };
+}
+
+export function lacksMemory(plan: Plan): boolean {
+  return [plan, ...(plan.traits ?? [])].some(({ stateBytes }) => stateBytes !== undefined);
 }
 
 /** 20% of seeds change the membership. */
@@ -309,6 +317,7 @@ function redisOf(seed: number): number {
 export function changingPlanOf(seed: number): Partial<Plan> {
   const random = createPrng(seed, "changing");
   return {
+    traits: [],
     members: random.pick([1, 3, 3, 3, 5]),
     joiners: random.between(1, 3),
     wishEveryMs: random.pick([1_000, 2_500]),
@@ -469,7 +478,7 @@ export function isOtherwiseCalm(plan: Plan): boolean {
   const { joiners, isUpgraded, loss, delayMax, diskMaxMs, staysBroken, faults } = plan;
   // An upgrade restarts members, and a leader that is short of memory or has a wrong clock steps aside.
   if (plan.traits?.some(({ hasWrongClock }) => hasWrongClock)) return false;
-  const isUndisturbed = joiners === 0 && !isUpgraded && !staysBroken && plan.stateBytes === undefined;
+  const isUndisturbed = joiners === 0 && !isUpgraded && !staysBroken && !lacksMemory(plan);
   return (
     isUndisturbed &&
     loss === 0 &&

@@ -26,6 +26,7 @@ describe("fencing", () => {
     const plan = {
       faults: ["client-pause"],
       jobRunners: 0,
+      traits: [],
       members: 3,
       locks: 1,
       pools: 0,

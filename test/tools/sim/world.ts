@@ -33,7 +33,7 @@ import { NamedHolderCheck } from "./named-holder-check.ts";
 import { createSimNetwork, type SimNetwork } from "./network.ts";
 import { Overload } from "./overload.ts";
 import { Pipeline } from "./pipeline.ts";
-import { isCalm, type Plan, planOf } from "./plan.ts";
+import { isCalm, lacksMemory, type Plan, planOf } from "./plan.ts";
 import { isQuorumOf, Recorder, Violation } from "./recorder.ts";
 import { RedisClient } from "./redis-client.ts";
 import { createScheduler, type Scheduler } from "./scheduler.ts";
@@ -601,7 +601,7 @@ export class World implements FaultWorld {
       capacities: new Map(numbered("pool", pools).map((name) => [name, capacity])),
       drift: this.#driftBound,
       lockDelayMs,
-      remembered: this.plan.stateBytes !== undefined ? 0 : this.plan.ownIds ? ownIdsRemembered : 2,
+      remembered: lacksMemory(this.plan) ? 0 : this.plan.ownIds ? ownIdsRemembered : 2,
       keys: this.recorder.keys,
     });
   }
