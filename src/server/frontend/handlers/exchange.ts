@@ -435,6 +435,12 @@ export class Exchange<Id extends RouteId = RouteId> {
     this.guard(() => this.respondJson(status, JSON.stringify(body), named));
   }
 
+  /** Responds to a read that lists holds. A client may rely on a confirmed read, so the leader must not cancel them. */
+  respondWithHolds(body: object, holds: readonly { readonly claimId: string }[]): void {
+    const isStale = (this.request.query as ReadQuery).consistency === "stale";
+    this.respond(200, body, isStale ? [] : holds.map(({ claimId }) => claimId));
+  }
+
   /** Like `respond`, for a body that is already serialized. */
   respondJson(status: number, json: string, named: readonly string[] = []): void {
     if (!this.#end()) return;

@@ -21,9 +21,10 @@ export function getLock(exchange: Exchange<"get-lock">): void {
       const found = view.state.resources.get(name);
       if (hasExpired(caller) && !isHeldBy(found, caller)) exchange.problem(expiredToken);
       else if (found === undefined) exchange.respond(200, freeLockView(name, view));
-      else if (found.kind === "lock")
-        exchange.respond(200, lockView(found, view, exchange.budget(), query.fence));
-      else exchange.problem(kindMismatch(name, found.kind));
+      else if (found.kind === "lock") {
+        const body = lockView(found, view, exchange.budget(), query.fence);
+        exchange.respondWithHolds(body, body.holders);
+      } else exchange.problem(kindMismatch(name, found.kind));
     },
     (view) => view.state.resources.get(resolveResourceName(view.state, requestedName))?.kind !== "semaphore",
   );
@@ -41,9 +42,10 @@ export function getSemaphore(exchange: Exchange<"get-semaphore">): void {
       const name = resolveResourceName(view.state, requestedName);
       const found = view.state.resources.get(name);
       if (found === undefined) exchange.problem(semaphoreUnknown(name));
-      else if (found.kind === "semaphore")
-        exchange.respond(200, semaphoreView(found, view, exchange.budget(), exchange.request.query.fence));
-      else exchange.problem(kindMismatch(name, found.kind));
+      else if (found.kind === "semaphore") {
+        const body = semaphoreView(found, view, exchange.budget(), exchange.request.query.fence);
+        exchange.respondWithHolds(body, body.holders);
+      } else exchange.problem(kindMismatch(name, found.kind));
     },
     (view) => view.state.resources.get(resolveResourceName(view.state, requestedName))?.kind === "semaphore",
   );
