@@ -45,6 +45,8 @@ interface Declaration {
   readonly options?: Options | undefined;
   /** If set, the command does not get the options shared by the other commands in the table. */
   readonly isLocal?: true;
+  /** Examples for the first screen of a long help. */
+  readonly commonTasks?: Examples;
   readonly examples: Examples;
   /** Absent for a command that only groups subcommands, such as `semaphore`. */
   readonly load?: () => Promise<CommandCode<never>>;
@@ -96,6 +98,7 @@ function declare(parent: Command, host: ProgramHost, words: string, declaration:
   if (usage !== undefined) command.usage(usage);
   for (const argument of command.registeredArguments)
     argument.description = operands?.[argument.name()] ?? "";
+  if (declaration.commonTasks !== undefined) leadHelpWith(command, declaration.commonTasks);
   addCommonHelp(command, examples, load && options);
   if (load === undefined) return rejectUnknownCommands(command);
   command.action(async (...received: unknown[]) => {
@@ -130,8 +133,32 @@ export function addCommonHelp(command: Command, examples: Examples, options: Opt
       : "";
   command.showHelpAfterError(`${hint}See: ${["holdfast", ...pathOf(command)].join(" ")} --help`);
   for (const option of optionsOf({ ...options, ...formats })) command.addOption(option);
-  const lines = Object.entries(examples).flatMap(([line, what]) => [`  # ${what}`, `  $ ${line}`]);
-  command.addHelpText("after", `\nExamples:\n${lines.join("\n")}`);
+  command.addHelpText("after", `\nExamples:\n${formatExamples(examples)}`);
+}
+
+/**
+ * Shows `tasks` below the description's first paragraph, and moves its other paragraphs below the options.
+ * Subcommands that are declared later would inherit this.
+ */
+export function leadHelpWith(command: Command, tasks: Examples): void {
+  const help = command.createHelp();
+  const [summary, ...details] = command
+    .description()
+    .split("\n\n")
+    .map((text) => help.boxWrap(text, 80));
+  command.configureHelp({
+    ...command.configureHelp(),
+    commandDescription: () => `${summary}\n\nCommon tasks:\n${formatExamples(tasks)}`,
+    // Commander would wrap the command lines, which could then not be pasted.
+    boxWrap: (text, width) => (help.preformatted(text) ? text : help.boxWrap(text, width)),
+  });
+  for (const paragraph of details) command.addHelpText("after", `\n${paragraph}`);
+}
+
+function formatExamples(examples: Examples): string {
+  return Object.entries(examples)
+    .map(([line, what]) => `  # ${what}\n  $ ${line}`)
+    .join("\n");
 }
 
 /**

@@ -9,7 +9,13 @@ import { jobCommands } from "./commands/jobs.declare.ts";
 import { agentCommands, lockCommands, semaphoreCommands, sessionCommands } from "./commands/locks.declare.ts";
 import { nodeCommands } from "./commands/nodes.declare.ts";
 import { noteCommands } from "./commands/notes.declare.ts";
-import { addCommonHelp, declareAll, type ProgramHost, rejectUnknownCommands } from "./declare.ts";
+import {
+  addCommonHelp,
+  declareAll,
+  leadHelpWith,
+  type ProgramHost,
+  rejectUnknownCommands,
+} from "./declare.ts";
 import { connection } from "./options.ts";
 
 /**
@@ -50,9 +56,17 @@ export function createProgram(host: ProgramHost, version: string): Command {
     },
   });
   rejectUnknownCommands(program);
-  addCommonHelp(program, {
+  leadHelpWith(program, {
     "holdfast dev": "start a local three-node cluster",
-    "holdfast run nightly -n -- ./backup.sh": "run a command unless it is already running on any host",
+    "holdfast run db/migrate -- ./migrate": "protect a command with a lock",
+    "holdfast run cron/backup --schedule '0 3 * * *' --time-zone UTC --max-hold 2h -- ./backup.sh":
+      "in every host's crontab: run a job on one of them, and monitor it",
+    "holdfast elect mailer -- ./mailer": "elect a leader",
+    "holdfast run gpu --permits 1 --capacity 4 -- ./train": "limit concurrency",
+    "holdfast install --config cluster.yaml": "deploy a node (docs/operations/deploy-three-hosts.md)",
+    "holdfast why": "find out what is wrong",
+  });
+  addCommonHelp(program, {
     "holdfast acquire billing/close --wait 1m": "acquire a lock, waiting up to a minute",
     "holdfast ls": "list locks and their holders",
   });

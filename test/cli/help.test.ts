@@ -154,10 +154,25 @@ test.each([
   expect(tree.map(([path]) => path)).toContain(`holdfast ${suggestion}`);
 });
 
+test("the first screen of `run --help` has the cron recipe on one line, and the common options", async () => {
+  const { stdout } = await run(["run", "--help"], { inProcess: true });
+  const screen = stdout.split("\n").slice(0, 24).join("\n");
+
+  expect(screen).toMatch(/\$ holdfast run .* --schedule .* -- \S+$/m);
+  expect(screen.match(/(?<=^ {2}(-\w, )?)--[a-z-]+/gm)).toEqual([
+    "--nonblock",
+    "--wait",
+    "--max-hold",
+    "--schedule",
+    "--time-zone",
+  ]);
+});
+
 test("the top-level help groups commands by topic", () => {
   const help = helpOf(program);
 
   expect(help.match(/^[A-Z][\w ]*:$/gm)).toEqual([
+    "Common tasks:",
     "Options:",
     "Locks:",
     "Jobs:",

@@ -69,11 +69,18 @@ export const lockCommands: CommandTable = {
     operands: { name: "lock or semaphore name", words: "the command and its arguments, after --" },
     usage: "[options] <name> -- <command> [arguments...]",
     options: {
+      ...grouped("Common options:", {
+        "-n, --nonblock": "fail immediately instead of waiting",
+        "-w, --wait <duration>": "give up after waiting this long",
+        "--max-hold <duration>":
+          "terminate the command before the lock has been held this long (exit code 91)",
+        "--schedule <cron>":
+          "run once per scheduled time of this cron expression, and monitor the job; your scheduler starts the run",
+        "--time-zone <zone>": "the schedule's time zone, such as Europe/Berlin (default: this host's)",
+      }),
       ...target,
       ...grouped(claimGroup, sessionOptions),
       ...grouped("Waiting:", {
-        "-n, --nonblock": "fail immediately instead of waiting",
-        "-w, --wait <duration>": "give up after waiting this long",
         "-E, --conflict-exit-code <code>": [
           "exit code if the lock is not acquired (default: 75)",
           integerRange(0, 255),
@@ -84,8 +91,6 @@ export const lockCommands: CommandTable = {
         ],
       }),
       ...grouped("Limits and lock loss:", {
-        "--max-hold <duration>":
-          "terminate the command before the lock has been held this long (exit code 91)",
         "--at-least <duration>":
           "keep the lock unavailable for at least this long, even if the command finishes sooner (for cron on hosts with clock skew)",
         ...lossOptions,
@@ -97,9 +102,6 @@ export const lockCommands: CommandTable = {
           "run only if this number (such as a build number) is higher than that of the last successful run; with --latest, keep the highest-numbered waiter",
           integerRange(0, Number.MAX_SAFE_INTEGER),
         ],
-        "--schedule <cron>":
-          "run once per scheduled time of this cron expression, and monitor the job; your scheduler starts the run",
-        "--time-zone <zone>": "the schedule's time zone, such as Europe/Berlin (default: this host's)",
         "--due-within <duration>":
           "the job is overdue this long after a scheduled time without a success (default: --max-hold, or 1h)",
         "--rerun": "run even if the scheduled time is already done",
@@ -110,10 +112,13 @@ export const lockCommands: CommandTable = {
       }),
       ...commandOptions,
     },
+    commonTasks: {
+      "holdfast run db/migrate -- ./migrate": "wait for the lock, then run the command",
+      "holdfast run cron/backup --schedule '0 3 * * *' --time-zone UTC --max-hold 2h -- ./backup.sh":
+        "in every host's crontab: run a job on one of them, and monitor it",
+    },
     examples: {
-      "holdfast run nightly/backup -n -- ./backup.sh --all": "prevent overlapping runs across all hosts",
-      "holdfast run nightly/backup --schedule '0 3 * * *' --time-zone UTC --max-hold 2h -- ./backup.sh":
-        "cron job installed on every host: succeeds once a day, even if a host dies mid-run",
+      "holdfast run reindex -n -- ./reindex --all": "fail if the command is already running on any host",
       "holdfast run gpu --permits 1 --capacity 4 -- python3 train.py": "allow at most four concurrent runs",
       "holdfast run acct/1 --also acct/2 -- ./move-money": "acquire two locks atomically",
       "holdfast run deploy -w 10m -v -c 'make && make install'": "run a shell command line",
