@@ -1,5 +1,5 @@
 /**
- * Causes incidents in virtual time, singly and together, and combines them with failures of members. Compares the
+ * Causes incidents in virtual time, singly, in pairs and all together, and combines them with failures of members. Compares the
  * findings of `holdfast why` and the status page with the truth: from every node, with full and restricted permissions.
  */
 import { afterEach, expect, it, vi } from "vitest";
@@ -74,8 +74,8 @@ const incidents: Readonly<Record<string, Incident>> = {
 };
 
 const kinds = Object.keys(incidents);
-/** The last case contains every pair. */
-const cases = [[], ...kinds.map((kind) => [kind]), kinds];
+const pairs = kinds.flatMap((first, i) => kinds.slice(i + 1).map((second) => [first, second]));
+const cases = [[], ...kinds.map((kind) => [kind]), kinds, ...pairs];
 
 async function createSite(seed: number) {
   const start = vi.spyOn(TestMember.prototype, "start");
