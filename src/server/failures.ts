@@ -37,8 +37,9 @@ export function newerVersionFailure(path: string, { message }: Error): ServerFai
 export function divergedFailure(id: string, index: number): ServerFailure {
   const text =
     `the state of ${id} at entry ${index} differs from that of a quorum that applied the same entries, which indicates faulty memory or a faulty build.\n` +
-    "The node stopped immediately to avoid serving incorrect data; the other members keep running. Its log is intact. Check that all members run the same " +
-    "version and test this host's memory, then restart the node to rebuild its state.";
+    "The node stopped immediately to avoid serving incorrect data; the other members keep running. Check that all members run the same " +
+    "version and test this host's memory, then replace the node. A restart is not enough, because the wrong state may be in a snapshot " +
+    "(docs/operations/troubleshooting.md#state-divergence).";
   return { exitCode: 70, text };
 }
 

@@ -944,7 +944,7 @@ const serving: readonly Mistake[] = [
     code: 78,
     wrong: "is already running as another process",
     where: "n3@",
-    remedy: "Stop one of them; a second member needs its own directory",
+    remedy: "stop the copy; a second member needs its own directory",
     needsProcess: true,
   },
 ];

@@ -50,6 +50,11 @@ export async function cert(invocation: Invocation<CertOptions>): Promise<void> {
     issued.length === 0
       ? ["No certificate is due for renewal; no files were changed."]
       : [
+          ...(isNew
+            ? [
+                "Created a new CA. If this cluster already uses TLS, its nodes and clients will reject these certificates: to renew, run this command where its ca.key is.",
+              ]
+            : []),
           "Copy each changed directory and the cluster file to its node, and run there:  holdfast install --config FILE",
           "On a node that was set up another way, put the directory at the path given by security.tls.",
           ...(rotation === undefined ? [] : [rotationMessages[rotation]]),

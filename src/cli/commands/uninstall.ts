@@ -48,7 +48,7 @@ function loadInstalledConfig(isForced: boolean): ClusterConfig | undefined {
     if (isForced || !isActive(nodeUnitOf("*"))) return undefined;
     throw rejection(
       `a node is running, and ${configPath} is ${existsSync(configPath) ? "invalid" : "missing"}`,
-      "Stop the node first, or pass --force.",
+      "Check with `holdfast cluster status` that the other members form a quorum without it. Then stop the node, or pass --force.",
     );
   }
 }

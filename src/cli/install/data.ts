@@ -75,7 +75,7 @@ function checkUsable({ config, self: { id } }: Target, origin: Origin): void {
   if (identity.clusterName !== config.clusterName || identity.name !== id)
     reject(
       `belongs to ${identity.name} of cluster ${identity.clusterName}`,
-      "Pass that cluster's file, or move the directory aside.",
+      "Pass that cluster's file. Move the directory aside only if its node is stopped and that cluster no longer needs it.",
     );
   if (identity.state === "removed") reject("belongs to a member that was removed from the cluster", rejoin);
   if (identity.state === "new" && origin.kind === "join")
@@ -88,7 +88,8 @@ function checkStopped({ self }: Target, { isActive, established }: Running): voi
   if (ids.length === 0) return;
   throw rejection(
     `the old cluster is still running on ${ids.join(", ")}`,
-    "Stop every node with `systemctl stop holdfast@ID`, then restore on each host.",
+    "A restore discards every change since the backup. If the cluster still has a quorum, repair a damaged node by replacing it " +
+      "(docs/operations/membership.md#replace-a-node). To restore the whole cluster, stop every node with `systemctl stop holdfast@ID`, then restore on each host.",
   );
 }
 

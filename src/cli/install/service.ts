@@ -35,7 +35,10 @@ export function planService(
   const enable = isSuccessful("systemctl", "is-enabled", unit) ? [] : [systemctlStep("enable", unit)];
   const isRunning = isActive(unit);
   if (!isRunning && health.get(id) !== "down")
-    throw rejection(`${id} is running, but not as the unit ${unit}`, "Stop that process first.");
+    throw rejection(
+      `${id} is running, but not as the unit ${unit}`,
+      "Check with `holdfast cluster status` that the other members form a quorum without it. Then stop that process.",
+    );
   // The marker outlives an interrupted run. Without it, the next run would find all files up to date, and
   // leave the old process running.
   const marker = `${configDirectory}/${id}.restart-pending`;

@@ -199,7 +199,7 @@ function openAuthority(
     throw new CertificateError(
       signed,
       "was issued by a CA whose ca.key is not in the parent directory",
-      "Run this command on the host that has ca.key. If the key is lost, pass another directory with --to to create a new CA, and copy it to all nodes at the same time",
+      "Run this command on the host that has ca.key. If the key is lost, pass another directory with --to to create a new CA, and copy it to all nodes at the same time. Clients cannot connect until they have the new ca.crt",
     );
   const authority = createAuthority(members[0]?.clusterName ?? "", validFor(authorityDays, now));
   createFolder(folder);

@@ -153,7 +153,8 @@ function remedyFor({ file, problem }: CertificateError, externalCa: string | und
       : "Copy it again from the host where you ran `holdfast cert --external`";
   // `holdfast cert` does not replace an expired CA by itself, because that CA signed every certificate in use.
   return name === "ca.crt" && problem.startsWith("expired")
-    ? "Run `holdfast cert --config FILE --rotate` three times on the host that has ca.key, then copy each node's directory to that node"
+    ? "If the other nodes have a newer CA, copy this node's current directory from the host that has ca.key. Otherwise run " +
+        "`holdfast cert --config FILE --rotate` three times there, then copy each node's directory to that node, and ca.crt to all clients"
     : "Regenerate it with `holdfast cert --config FILE` on the host that has ca.key, then copy the node's whole directory here";
 }
 

@@ -200,7 +200,10 @@ function remedyFor(code: DataDirectoryCode): string {
     case "not-empty":
       return "`holdfast init` requires an empty directory. Choose another one, or start this one with `holdfast server`.";
     case "in-use":
-      return "Stop the process that is using it, or give this node its own directory.";
+      return (
+        "Stop the process that is using it, or give this node its own directory. " +
+        "If that process is a member, first check with `holdfast cluster status` that the others form a quorum without it."
+      );
     case "wrong-node":
     case "wrong-cluster":
       return "Pass this node's own directory with --data, or the --id and --config that match this directory.";
@@ -224,7 +227,9 @@ function remedyFor(code: DataDirectoryCode): string {
         "The other nodes keep serving as long as they have a quorum. Check the disk. If this directory was replaced " +
         "with an older copy, restore the complete latest copy; otherwise leave it as it is. Never just delete it: " +
         "an empty directory gives the node a new identity. To replace this member, run `holdfast init --join` with a new data " +
-        "directory, start the node, then run `holdfast cluster replace` on an existing member. If quorum is lost, use `holdfast recover`."
+        "directory, start the node, then run `holdfast cluster replace` on an existing member. " +
+        "That needs a quorum, so first start any other nodes that are down. Use `holdfast recover` only if a majority of the nodes " +
+        "is permanently lost: it leads to a new cluster, ends every session, and can lose acknowledged writes."
       );
     default:
       return unreachable(code);

@@ -75,8 +75,8 @@ export function reinitializedMessage(name: string, known: string): string {
   return (
     `${name} has a new data directory, but this cluster knows it as ${memberId(name, known)}. A wiped node must not ` +
     `vote as that member. Start it with its original directory: ${serverCommand(name)}. If that is lost, replace the ` +
-    `member using a new directory: ${joinCommands(name, "replace")}. If you are restoring from a backup, the node that ` +
-    "replied belongs to the old cluster: stop that node"
+    `member using a new directory: ${joinCommands(name, "replace")}. A backup cannot restore a single node. Only if you are restoring ` +
+    "the whole cluster, the node that replied belongs to the old cluster: stop that node"
   );
 }
 
@@ -117,7 +117,7 @@ export function outdatedBuildMessage(hello: Hello, version: number): string {
 
 export function badCertificateMessage(reason: string): string {
   const remedy =
-    `${reason}. Get a new certificate from the cluster's CA (for the built-in CA: holdfast cert --config FILE); then copy the ` +
+    `${reason}. Get a new certificate from the cluster's CA (for the built-in CA: holdfast cert --config FILE, on the host that has ca.key); then copy the ` +
     "node's certificate directory to the node. No restart is needed";
   return reason === unknownAuthorityMessage
     ? `${remedy}. The rejecting node may have an outdated ca.crt: update its certificate directory too`
@@ -135,8 +135,8 @@ export function peerTlsRequiredMessage(self: string): string {
 export function duplicateMemberMessage(hello: Hello): string {
   return (
     `${helloMember(hello)} is already running as another process. Two copies of one data directory would vote ` +
-    `twice. Stop one of them; a second member needs its own directory: ` +
-    `holdfast init --config FILE --id NAME --data NEW-DIR`
+    `twice. Keep the original running and stop the copy; a second member needs its own directory: ` +
+    `holdfast init --join --config FILE --id NAME --data NEW-DIR`
   );
 }
 
