@@ -723,7 +723,7 @@ export const historyStatsQuery = object({ ...historyFilters, limit: page.limit }
 
 export const historyQuery = object({
   ...historyFilters,
-  contains: { ...contains, description: `${contains.description} Members before 0.6.0 ignore it.` },
+  contains,
   latest: {
     type: "string",
     enum: ["true", "false"],

@@ -1,4 +1,4 @@
-/** Follows docs/operations/external-ca.md: moves a running cluster to an OpenSSL CA and renews, under load. */
+/** Follows "Use your own CA" in security.md: moves a running cluster to an OpenSSL CA and renews, under load. */
 import { X509Certificate } from "node:crypto";
 import { once } from "node:events";
 import { readFileSync, writeFileSync } from "node:fs";

@@ -101,7 +101,7 @@ it("the curl commands in docs/reference/http-api.md succeed when run in order", 
 it.each([
   {
     page: "README.md",
-    commands: 6,
+    commands: 7,
     prints: ["backup", ...["fencing token: N", "query", "leading"].flatMap((line) => [line, line])],
   },
   {

@@ -156,7 +156,7 @@ describe.skipIf(!canRelease)("a release", () => {
     expect(sums).toBe(readFileSync(join(release, "SHA256SUMS"), "utf8"));
   });
 
-  it("installs from a git URL", async () => {
+  it("installs from a git URL, in a project and globally", async () => {
     const repository = join(temporary.path, "repository");
     const folder = join(temporary.path, "user of git");
     copyClone(repository);
@@ -169,6 +169,14 @@ describe.skipIf(!canRelease)("a release", () => {
     execFileSync("npm", ["install", "--silent", `git+${pathToFileURL(repository)}`], { cwd: folder });
 
     await expectPackageRuns(folder, process.execPath, cluster);
+
+    const [, line = ""] =
+      /`(npm install --global .*?)`/.exec(readFileSync(join(repository, "README.md"), "utf8")) ?? [];
+    const prefix = join(temporary.path, "global");
+    const script = `${line.replace("URL", pathToFileURL(repository).href)} --prefix "$0"`;
+    execFileSync("sh", ["-ec", script, prefix], { cwd: folder, stdio: "pipe" });
+
+    expect(execFileSync(join(prefix, "bin/holdfast"), ["--version"], { encoding: "utf8" })).toMatch(/^\d+\./);
   });
 
   it.skipIf(!hasMicromamba).each([

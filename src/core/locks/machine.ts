@@ -43,7 +43,7 @@ import { allQueuesVersion, oneHolderVersion, trimmedNamesVersion } from "./versi
 /**
  * The newest lock machine version. Any change to the effect of an entry must increment this version. The
  * change must also keep the old behavior while `state.version` is lower
- * (docs/internals/decisions/0007-versions.md).
+ * (docs/internals/decisions.md#7-versions-and-rolling-upgrades).
  */
 export const newestVersion = 12;
 

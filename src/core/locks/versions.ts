@@ -1,6 +1,6 @@
 /**
  * The lock machine version that introduced each feature. The leader raises the version once all members
- * support the newer one (docs/internals/decisions/0007-versions.md).
+ * support the newer one (docs/internals/decisions.md#7-versions-and-rolling-upgrades).
  */
 
 /** First version with `kill-gone-session`. */

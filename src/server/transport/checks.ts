@@ -2,7 +2,7 @@
  * The ordered checks that decide whether to accept the sender of a HELLO. The checks are pure: the caller
  * passes in any remembered state. They reject any node that could vote twice in one term because its data
  * directory belongs to another cluster, has replaced a known directory, or has lost writes that the node
- * reported as durable. See docs/internals/decisions/0005-membership.md and Raft §3.8 (what must survive a
+ * reported as durable. See docs/internals/decisions.md#5-membership and Raft §3.8 (what must survive a
  * restart).
  */
 import { type Identity, identityMember, isMember, memberName } from "../../base/identity.ts";

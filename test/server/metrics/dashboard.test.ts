@@ -150,12 +150,15 @@ describe("docs/deploy/monitoring/alerts.yaml", () => {
       expect(existsSync(new URL(path, root)), path).toBe(true);
       expect(anchorsOf(readFile(path))).toContain(anchor);
       const [, command] = /Run `(holdfast [^`{]+)/.exec(annotations.summary) ?? [];
-      expect(readFile(path)).toContain(`## ${alert}\n\nRun \`${command}`);
+      const runbook = readFile(path)
+        .split(/^## /m)
+        .find((section) => section.startsWith(`${alert}\n`));
+      expect(runbook).toContain(`\n\nRun \`${command}`);
     });
   }
 
-  it("has the rules that docs/operations/monitoring.md lists", () => {
-    const listed = [...readFile("docs/operations/monitoring.md").matchAll(/^\| `(Holdfast\w+)` \|/gm)].map(
+  it("has the rules that docs/operations/runbooks.md lists", () => {
+    const listed = [...readFile("docs/operations/runbooks.md").matchAll(/^## (Holdfast\w+)$/gm)].map(
       ([, name]) => name,
     );
 

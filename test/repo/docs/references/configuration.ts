@@ -2,7 +2,8 @@
 import { settingBounds, settingNames } from "../../../../src/core/locks/settings.ts";
 import { clusterFileSchema, type JsonSchema } from "../../../../src/server/config/json-schema.ts";
 import { environmentName, type FieldType, fields } from "../../../../src/server/config/schema.ts";
-import { code, page, table } from "./markdown.ts";
+import { readManual } from "../../../support/manual.ts";
+import { appendedTo, code, table } from "./markdown.ts";
 
 const durationUnits = { d: 86_400_000, h: 3_600_000, min: 60_000, s: 1_000, ms: 1 };
 const sizeUnits = { GiB: 2 ** 30, MiB: 2 ** 20, KiB: 2 ** 10 };
@@ -48,10 +49,10 @@ export function configurationPage(): string {
     ];
   });
   const head = ["Key", "Default", "Meaning", "Environment variable"];
-  return page(
-    "Configuration keys and settings",
-    "In the [cluster file](configuration.md), write durations as whole milliseconds and sizes as bytes: `tickMs: 50`.",
+  return appendedTo(
+    readManual("reference/configuration-keys.md"),
     "## Keys",
+    "Write durations as whole milliseconds and sizes as bytes: `tickMs: 50`.",
     table(head, [...keys.slice(0, 1), ...memberRows(), ...keys.slice(1)]),
     "## Replicated settings",
     "The keys under `settings`. `electionTimeoutMaxMs` is derived from `timing` and cannot be set in a file.",
