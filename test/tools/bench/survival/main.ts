@@ -14,6 +14,7 @@ import { help, type Options, parseOptions } from "./options.ts";
 import { runOutages } from "./outage.ts";
 import { buildProgram } from "./programs.ts";
 import { Report } from "./report.ts";
+import { runStarts } from "./start.ts";
 import { type Context, ownHost } from "./testbed.ts";
 
 const args = process.argv.slice(2);
@@ -78,6 +79,7 @@ async function measure(): Promise<void> {
     if (languages.length > 0) await runOutages(context, languages);
     for (const kind of beside) await runOutages(context, [kind]);
   } else {
-    for (const kind of kinds) await (scenario === "failover" ? runFailovers : runCapacity)(context, kind);
+    const run = { start: runStarts, failover: runFailovers, capacity: runCapacity }[scenario];
+    for (const kind of kinds) await run(context, kind);
   }
 }

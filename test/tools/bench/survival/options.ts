@@ -12,7 +12,7 @@ export type ClientKind = (typeof libraries)[number] | "cli" | (typeof peers)[num
 export type OutageFault = (typeof outageFaults)[number];
 export type Options = Readonly<ReturnType<typeof parseOptions>>;
 
-export const help = `npm run bench:survival -- failover|outage|capacity [options]
+export const help = `npm run bench:survival -- start|failover|outage|capacity [options]
 
 Counts the locks that healthy holders lose, with the real libraries and three nodes on a private network.
 
@@ -26,6 +26,11 @@ Counts the locks that healthy holders lose, with the real libraries and three no
   --connections N    Holdfast's node.connections (in capacity, default 200)
   --settle SECONDS   time for clients to connect before each fault (default 15)
   --out FILE         also write the results as JSON
+
+start: starts all clients within five seconds, and observes them for --settle seconds after the last grant
+  --rounds N         (default 5)
+  --one-lock         all clients wait for a lock that is held
+  --aliases          the endpoints differ from the advertised addresses
 
 failover: kills the leader, for one language after another
   --millicores N     CPU quota per node (default: none; needs permission to create cgroups)
@@ -53,6 +58,8 @@ export function parseOptions(args: string[]) {
       count: { type: "string" },
       plain: { type: "boolean", default: false },
       balancer: { type: "boolean", default: false },
+      "one-lock": { type: "boolean", default: false },
+      aliases: { type: "boolean", default: false },
       connections: { type: "string" },
       settle: { type: "string", default: "15" },
       out: { type: "string" },
@@ -64,7 +71,7 @@ export function parseOptions(args: string[]) {
       seconds: { type: "string", default: "11,30" },
     },
   });
-  const scenario = oneOf("the scenario", positionals.join(" "), ["failover", "outage", "capacity"]);
+  const scenario = oneOf("the scenario", positionals.join(" "), ["start", "failover", "outage", "capacity"]);
   const kinds: readonly ClientKind[] = scenario === "outage" ? [...libraries, "cli"] : libraries;
   const languages = values.languages === "none" ? [] : (values.languages?.split(",") ?? kinds);
   return {
@@ -75,6 +82,8 @@ export function parseOptions(args: string[]) {
     beside: values.beside.map((text) => oneOf("--beside", text, peers)),
     count: parsePositive("--count", values.count ?? (scenario === "outage" ? "100" : "500")),
     speaksTls: !values.plain,
+    sharesLock: values["one-lock"],
+    hasAliases: values.aliases,
     hasBalancer: values.balancer,
     connections: parsePositive(
       "--connections",

@@ -39,10 +39,11 @@ export function buildProgram(kind: ClientKind, checkout: string): Command {
     case "python":
       return ["env", `PYTHONPATH=${library}`, "python3", "-B", join(sources, "holders.py")];
     case "go": {
+      // From 1.24 on, Go offers X25519MLKEM768. Otherwise a system's policy may select P-384, which costs more.
       const module = "example.com/holdfast";
       writeFileSync(
         join(output, "go.mod"),
-        `module holders\ngo 1.21\nrequire ${module} v0.0.0\nreplace ${module} => "${library}"\n`,
+        `module holders\ngo 1.24\nrequire ${module} v0.0.0\nreplace ${module} => "${library}"\n`,
       );
       return buildGo(kind, output, process.env);
     }

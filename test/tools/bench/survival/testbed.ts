@@ -67,6 +67,7 @@ export class Testbed {
     const tlsPort = context.options.speaksTls ? bed.subject.tlsPort : undefined;
     bed.#addresses = bed.servers.members.map(({ host, port }) => `${host}:${tlsPort ?? port}`);
     if (context.options.hasBalancer) bed.#addresses = [bed.#startBalancer()];
+    else if (context.options.hasAliases) bed.#addresses = bed.#startPortForwards();
     return bed;
   }
 
@@ -124,18 +125,31 @@ export class Testbed {
   #startBalancer(): string {
     const { network } = this.#context;
     const address = `${network.hostOf(ownHost)}:7400`;
-    const file = join(this.#directory, "haproxy.cfg");
-    const settings = [
-      `listen nodes\nbind ${address}\nmode tcp\nbalance roundrobin\noption redispatch 1`,
-      "timeout connect 3s\ntimeout client 10m\ntimeout server 10m",
-      ...this.#addresses.map((each, i) => `server n${i + 1} ${each}`),
-    ];
-    writeFileSync(file, `${settings.join("\n")}\n`);
-    this.#spawn(["haproxy", "-db", "-f", file]).stderr.pipe(process.stderr);
+    const servers = this.#addresses.map((each, i) => `server n${i + 1} ${each}`);
+    this.#startHaproxy([
+      `listen nodes\nbind ${address}\nbalance roundrobin\noption redispatch 1`,
+      ...servers,
+    ]);
     for (const host of [holdersHost, probeHost])
       for (const node of nodeHosts)
         run(network.onHost(host, ["ip", "route", "replace", "unreachable", network.hostOf(node)]));
     return address;
+  }
+
+  /** Returns a second address for each node. */
+  #startPortForwards(): readonly string[] {
+    const aliases = nodeHosts.map((i) => `${this.#context.network.hostOf(ownHost)}:${7400 + i}`);
+    this.#startHaproxy(
+      this.#addresses.map((each, i) => `listen n${i}\nbind ${aliases[i]}\nserver node ${each}`),
+    );
+    return aliases;
+  }
+
+  #startHaproxy(lines: readonly string[]): void {
+    const file = join(this.#directory, "haproxy.cfg");
+    const defaults = "defaults\nmode tcp\ntimeout connect 3s\ntimeout client 10m\ntimeout server 10m";
+    writeFileSync(file, `${[defaults, ...lines].join("\n")}\n`);
+    this.#spawn(["haproxy", "-db", "-f", file]).stderr.pipe(process.stderr);
   }
 
   #spawn([program, ...args]: Command, variables = {}): ChildProcessWithoutNullStreams {
