@@ -71,7 +71,7 @@ export function asFailure(error: unknown): CliFailure {
     return { exitCode: exitCodes.configuration, code: "configuration", detail, fields: { problems } };
   }
   if (name === "ListenError" || name === "HttpListenError") {
-    const detail = `${message}\nStop the process that is using the address, or change this node's address in the cluster file.`;
+    const detail = `${message}\nStop the process that is using the address, unless it is a node that the quorum needs, or change this node's address in the cluster file.`;
     return { exitCode: exitCodes.cannotListen, code: "cannot-listen", detail };
   }
   if (typeof exitCode === "number" && name !== "CommanderError") {

@@ -936,7 +936,8 @@ const serving: readonly Mistake[] = [
     code: 71,
     wrong: "the port is in use by another process",
     where: "cannot listen for peers on $n3-peer",
-    remedy: "Stop the process that is using the address, or change this node's address in the cluster file.",
+    remedy:
+      "Stop the process that is using the address, unless it is a node that the quorum needs, or change this node's address in the cluster file.",
   },
   {
     mistake: "starting a copy of a running node's directory",
