@@ -40,6 +40,8 @@ export const hostNameOf = (index: number): string => `n${index + 1}.h.test`;
 
 export class ClientProxy {
   responseDelayMs = 0;
+  /** Totals since the start. Requests are counted by their responses, because a client masks its frames. */
+  readonly used = { connections: 0, requests: 0 };
   /** If set, new connections are reset. */
   isDown = false;
   /** True once a request has carried a token. */
@@ -146,6 +148,7 @@ export class ClientProxy {
 
   #accept(nodeUrl: string, client: Socket): void {
     if (this.isDown) return void client.resetAndDestroy();
+    this.used.connections++;
     const { port } = new URL(this.strays.shift() ?? this.#diverted.get(nodeUrl) ?? nodeUrl);
     const node = connect({ host: "127.0.0.1", port: Number(port), noDelay: true });
     const link: Link = { nodeUrl, client, node, backlog: [] };
@@ -197,6 +200,7 @@ export class ClientProxy {
     link.gatewayTimer = undefined;
     if (!link.client.writable) return;
     let text = bytes.toString("latin1");
+    this.used.requests += text.match(/^HTTP\/1\.1 [2-5]|\{"n":\d+,/g)?.length ?? 0;
     // All ports have five digits, so the lengths in headers and frames stay correct.
     for (const [nodeUrl, url] of this.#urls) text = text.replaceAll(nodeUrl, url);
     const trigger = [...this.#triggers].find(({ pattern }) => pattern.test(text));

@@ -84,10 +84,10 @@ export const seededBugs: readonly SeededBug[] = [
   },
   {
     name: "retries an acquire with a new claim ID",
-    file: "routing/requests.js",
+    file: "routing/call.js",
     change: [
-      "const endpoints = addresses.recheck();",
-      'const endpoints = addresses.recheck(); if (request.body?.claimId) request.body.claimId += "0";',
+      "time.spend(pauseMs);",
+      'time.spend(pauseMs); if (request.body?.claimId) request.body.claimId += "0";',
     ],
     scenario: "response to an acquire",
     failure: /not-acquired/,
@@ -112,8 +112,8 @@ export const seededBugs: readonly SeededBug[] = [
   },
   {
     name: "does not compare the endpoints' cluster IDs",
-    file: "routing/cluster-id-check.js",
-    change: ["endpoints.length < 2", "true"],
+    file: "routing/requests.js",
+    change: ["origins.length < 2", "origins.length > 0"],
     scenario: "two clusters",
     failure: /waiting for the rejection/,
     hangs: true,

@@ -41,7 +41,7 @@ func TestAloneRenewsWhileAFileBlocks(t *testing.T) {
 			fifo, err := os.OpenFile(file, os.O_RDWR, 0)
 			check(t, err)
 			defer fifo.Close() // Ends the blocked read.
-			client.nodes.closeIdleConnections()
+			client.nodes.pool.CloseIdleConnections()
 
 			_, err = lock.session.sendRenewal(background, 0)
 
@@ -73,7 +73,7 @@ func TestAloneConnectsWhileNameLookupsBlock(t *testing.T) {
 	var d dialer
 	d.reached.Store("node.invalid:1", listener.Addr().String())
 
-	conn, err := d.dial(background, "tcp", "node.invalid:1")
+	conn, err := d.dial(background, "tcp", "node.invalid:1", func() {})
 
 	check(t, err)
 	conn.Close()

@@ -67,10 +67,13 @@ func (c *Client) watch(ctx context.Context, filter string, since int64, handle f
 	defer stop()
 	ctx, stopAtShutdown := c.untilShutdown(ctx)
 	defer stopAtShutdown()
-	if _, err := c.nodes.checkCluster(ctx); err != nil {
-		return err
+	for err := c.nodes.checkCluster(ctx); err != nil && ctx.Err() == nil; err = c.nodes.checkCluster(ctx) {
+		if !isTransient(err) {
+			return err
+		} else if err = c.pauseAfter(ctx, err); err != nil && ctx.Err() == nil {
+			return err
+		}
 	}
-	c.run(func() { c.nodes.discover(ctx) })
 	for hasCursor := since >= 0; ctx.Err() == nil; {
 		r := request{method: "GET", path: "/v1/changes?" + filter, isDirect: true}
 		if hasCursor {

@@ -11,29 +11,28 @@ import (
 	"time"
 )
 
-// connections tracks the connections of all pools, because net/http cannot close only the idle ones to one node.
+// connections tracks the pool's connections, because net/http cannot close only the idle ones to one node.
 type connections struct {
 	mutex sync.Mutex
 	open  map[*connection]struct{}
 }
 
-// connection is a TCP connection. The mutex of its owner guards the last three fields.
+// connection is a TCP connection. The mutex of its owner guards the last two fields.
 type connection struct {
 	net.Conn
-	owner       *connections
-	origin      string
-	users       int // The next request may get it just before the last one has returned.
-	usedAt      time.Time
-	isKeepAlive bool
+	owner  *connections
+	origin string
+	users  int // The next request may get it just before the last one has returned.
+	usedAt time.Time
 }
 
 // demand describes a request to the dial that it causes, which net/http runs on another goroutine and may let outlive the request.
 type demand struct {
-	origin         string
-	priority       priority
-	wanted         context.Context // Ends if the request fails. After a success, a handshake in flight completes for the next one.
-	abandon        context.CancelFunc
-	restartTimeout func()
+	origin                   string
+	isKeepAlive              bool
+	wanted                   context.Context // Ends if the request fails. After a success, a handshake in flight completes for the next one.
+	abandon                  context.CancelFunc
+	onUnreached, onConnected func()
 
 	mutex     sync.Mutex
 	connected chan struct{} // Renewed if net/http retries on another connection.
@@ -64,13 +63,14 @@ func (all *connections) roundTrip(pool *http.Transport, message *http.Request, d
 				info.Conn = secure.NetConn()
 			}
 			used = info.Conn.(*connection)
-			used.addUsers(1, d)
+			used.addUsers(1)
+			d.onConnected()
 			close(d.nextConnection())
 		},
 	})
 	received, err := pool.RoundTrip(message.WithContext(ctx))
 	if used != nil {
-		defer used.addUsers(-1, d)
+		defer used.addUsers(-1)
 	}
 	if err != nil {
 		return nil, nil, err
@@ -89,33 +89,23 @@ func (all *connections) track(conn net.Conn, origin string) *connection {
 	return c
 }
 
-// closeSilent follows a timeout. It closes the idle connections that have not worked since that request was sent, as they may be dead too.
-func (all *connections) closeSilent(address string, sent time.Time) {
-	all.closeIdle(address, func(c *connection) bool { return !c.usedAt.After(sent) })
-}
-
-func (all *connections) closeKeepAlives(addresses []string) {
-	for _, address := range addresses {
-		all.closeIdle(address, func(c *connection) bool { return c.isKeepAlive })
-	}
-}
-
-func (all *connections) closeIdle(address string, matches func(*connection) bool) {
+// closeIdle closes the idle connections that have not been used since that time.
+func (all *connections) closeIdle(address string, since time.Time) {
 	origin, _ := addressOf(address)
 	all.mutex.Lock()
 	defer all.mutex.Unlock()
 	for c := range all.open {
-		if c.origin == origin && c.users == 0 && matches(c) {
+		if c.origin == origin && c.users == 0 && !c.usedAt.After(since) {
 			delete(all.open, c)
 			_ = c.Conn.Close() // Its pool is reading from it, and so notices.
 		}
 	}
 }
 
-func (c *connection) addUsers(count int, d *demand) {
+func (c *connection) addUsers(count int) {
 	c.owner.mutex.Lock()
 	defer c.owner.mutex.Unlock()
-	c.users, c.usedAt, c.isKeepAlive = c.users+count, time.Now(), c.isKeepAlive || d.priority == forKeepAlive
+	c.users, c.usedAt = c.users+count, time.Now()
 }
 
 func (c *connection) Close() error {

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"net"
 	"sync"
+	"sync/atomic"
+	"syscall"
 	"time"
 )
 
@@ -16,8 +18,19 @@ type dialer struct {
 	reached sync.Map
 }
 
-func (d *dialer) dial(ctx context.Context, network, address string) (net.Conn, error) {
-	standard := net.Dialer{Timeout: attemptTimeout}
+// dial calls onUnreached if the TCP connection is slow to open.
+func (d *dialer) dial(ctx context.Context, network, address string, onUnreached func()) (net.Conn, error) {
+	var hasReturned atomic.Bool
+	defer hasReturned.Store(true)
+	standard := net.Dialer{Timeout: attemptTimeout, Control: func(_, _ string, raw syscall.RawConn) error {
+		time.AfterFunc(slowAfter, func() {
+			isPending := false
+			if _ = raw.Control(func(socket uintptr) { isPending = !isConnected(socket) }); isPending && !hasReturned.Load() {
+				onUnreached()
+			}
+		})
+		return nil
+	}}
 	if last, ok := d.reached.Load(address); ok && !resolves(ctx, address) {
 		conn, err := standard.DialContext(ctx, network, last.(string))
 		if err == nil || errors.Is(err, context.Canceled) {

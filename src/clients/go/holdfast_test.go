@@ -250,7 +250,7 @@ func between(t *testing.T, handle func(w http.ResponseWriter, r *http.Request, l
 	t.Helper()
 	client := newClient(t, Options{})
 	mustLock(t, client, t.Name()) // Now the client knows who leads.
-	target, _ := url.Parse(client.nodes.pick(map[string]bool{}))
+	target, _ := url.Parse(client.nodes.given[0])
 	leader := httputil.NewSingleHostReverseProxy(target)
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { handle(w, r, leader) }))
 	t.Cleanup(server.Close)

@@ -8,8 +8,8 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
-	"os"
 	"regexp"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -19,8 +19,8 @@ import (
 // mockNode renews every session. While isSilent is set, it leaves new requests without a response.
 type mockNode struct {
 	*httptest.Server
-	size, term, accepted, closed, renewals atomic.Int32
-	isSilent, isLeader                     atomic.Bool
+	size, accepted, closed, renewals atomic.Int32
+	isSilent, isLeader               atomic.Bool
 }
 
 func mockNodes(t *testing.T, count int) (*nodes, []*mockNode) {
@@ -30,14 +30,13 @@ func mockNodes(t *testing.T, count int) (*nodes, []*mockNode) {
 		m := &mockNode{}
 		m.size.Store(3)
 		m.Server = httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			if io.Copy(io.Discard, r.Body); r.Header.Get("Holdfast-Pass-On") != "" {
+			if io.Copy(io.Discard, r.Body); r.Method == "POST" {
 				m.renewals.Add(1)
 			}
 			if m.isSilent.Load() {
 				<-r.Context().Done()
 			}
 			w.Header().Set("Holdfast-Node", r.Host)
-			w.Header().Set("Holdfast-Term", fmt.Sprint(m.term.Load()))
 			if m.isLeader.Load() {
 				w.Header().Set("Holdfast-Revision", "1")
 			}
@@ -60,17 +59,34 @@ func mockNodes(t *testing.T, count int) (*nodes, []*mockNode) {
 }
 
 func renewalOf(n *nodes) request {
-	return request{method: "POST", path: "/v1/sessions/s:keepalive", timeout: time.Minute, isRenewal: true, cluster: n.currentCluster()}
+	return request{
+		method: "POST", path: "/v1/sessions/s:keepalive", timeout: time.Minute, isRenewal: true, cluster: n.currentCluster(), onFailure: func(string, error) {},
+	}
+}
+
+func tryAt(ctx context.Context, n *nodes, url string, r request, timeout time.Duration) error {
+	n.mutex.Lock()
+	t := n.newTry(n.table.at(url), r)
+	n.mutex.Unlock()
+	_, err := n.exchange(ctx, t, timeout)
+	return err
+}
+
+// connectAll does not depend on a quiet moment.
+func connectAll(t *testing.T, n *nodes) {
+	for _, url := range n.given {
+		check(t, tryAt(background, n, url, discoveryRequest, time.Minute))
+	}
 }
 
 func renewTimes(t *testing.T, n *nodes, count int) {
 	for i := 0; i < count; i++ {
-		_, err := n.keepAlive(background, background, renewalOf(n), func(string, error) {})
+		_, err := n.keepAlive(background, background, renewalOf(n))
 		check(t, err)
 		until(func() bool {
 			n.mutex.Lock()
 			defer n.mutex.Unlock()
-			return !n.isGrowing
+			return !slices.ContainsFunc(n.table.all, func(a *address) bool { return a.query != nil && !a.query.isOver })
 		})
 	}
 }
@@ -78,6 +94,7 @@ func renewTimes(t *testing.T, n *nodes, count int) {
 func TestAloneRenewsThroughAFailoverWithoutANewConnection(t *testing.T) {
 	t.Parallel()
 	n, mocks := mockNodes(t, 3)
+	connectAll(t, n)
 	renewTimes(t, n, 4)
 	mocks[0].Close()
 	renewTimes(t, n, 4)
@@ -91,45 +108,32 @@ func TestAloneRenewsThroughAFailoverWithoutANewConnection(t *testing.T) {
 	until(func() bool { return mocks[1].closed.Load()+mocks[2].closed.Load() == 1 })
 }
 
-func TestAloneLeavesALeaderOnlyWhenAKeepAliveShowsALaterTerm(t *testing.T) {
+func TestAloneSendsCallsToTheNodeThatServesKeepAlivesItself(t *testing.T) {
 	t.Parallel()
 	n, mocks := mockNodes(t, 3)
-	expect := func(node *mockNode) {
-		t.Helper()
-		if renewTimes(t, n, 3); n.pick(nil) != node.URL {
-			t.Errorf("requests go to %s, not to %s", n.pick(nil), node.URL)
-		}
-	}
-	n.leader = mocks[0].URL
+	connectAll(t, n)
 	mocks[2].isLeader.Store(true)
-	expect(mocks[0])
-	mocks[1].term.Store(1)
-	expect(mocks[1])
-	mocks[2].term.Store(1)
-	expect(mocks[2])
+	if renewTimes(t, n, 3); n.table.pick(false, nil, nil).url != mocks[2].URL {
+		t.Error(n.table.leader)
+	}
 }
 
-func TestAloneSharesOneFailoverPollBetweenConsecutiveSlowAttempts(t *testing.T) {
+func TestAloneSharesOneFailoverPollBetweenConsecutiveSlowTries(t *testing.T) {
 	t.Parallel()
 	n, mocks := mockNodes(t, 2)
-	n.term, n.members = 1, []memberView{{ID: "n1"}}
+	connectAll(t, n)
 	mocks[0].isSilent.Store(true)
 	mocks[1].isSilent.Store(true)
-	attempt := func(at, polled *mockNode) {
-		slow := &slowAttempt{origin: at.URL, term: 1}
-		n.addSlow(slow)
-		until(func() bool { return polled.accepted.Load() > 0 })
-		time.Sleep(20 * time.Millisecond) // A needless poll has time to connect.
-		n.removeSlow(slow, true)
+	for i := 0; i < 3; i++ {
+		ctx, cancel := context.WithTimeout(background, 2*slowAfter)
+		_, _ = n.request(ctx, request{method: "GET", path: "/"})
+		cancel()
 	}
-	for i := 0; i < 5; i++ {
-		attempt(mocks[0], mocks[1])
+	if mocks[1].accepted.Load() != 1 || mocks[1].closed.Load() != 0 {
+		t.Errorf("the polls opened %d connections", mocks[1].accepted.Load())
 	}
-	if count := mocks[1].accepted.Load(); count != 1 {
-		t.Errorf("the polls opened %d connections", count)
-	}
-	attempt(mocks[1], mocks[0]) // A node cannot report its own death.
-	until(func() bool { return mocks[0].closed.Load() > 0 && mocks[1].closed.Load() > 0 })
+	n.disconnect()
+	until(func() bool { return mocks[1].closed.Load() == 1 })
 }
 
 func TestAloneKeepsThreeCopiesUntilTheSessionEnds(t *testing.T) {
@@ -137,14 +141,14 @@ func TestAloneKeepsThreeCopiesUntilTheSessionEnds(t *testing.T) {
 	n, mocks := mockNodes(t, 1)
 	mocks[0].isSilent.Store(true)
 	session, end := context.WithCancel(background)
-	k := &keepAliveCall{nodes: n, request: renewalOf(n), session: session, end: time.Now().Add(time.Hour), started: map[string]int{}}
+	k := &call{request: renewalOf(n), begun: time.Now()}
 	for i, begun := int32(1), time.Now(); i <= 5; i++ {
 		n.mutex.Lock()
 		for _, c := range k.copies { // Makes every try old enough to be replaced.
-			c.since = begun
+			c.try = &try{address: c.try.address, sent: begun}
 		}
 		n.mutex.Unlock()
-		k.hedge(time.Hour)
+		n.hedge(session, k, 0, nil)
 		until(func() bool { return mocks[0].renewals.Load() == i })
 	}
 	until(func() bool { return mocks[0].closed.Load() == 2 })
@@ -155,9 +159,9 @@ func TestAloneKeepsThreeCopiesUntilTheSessionEnds(t *testing.T) {
 // Not parallel, because the other tests can use up its short deadline.
 func TestAloneClosesANodesIdleConnectionsAfterATimeout(t *testing.T) {
 	n, mocks := mockNodes(t, 2)
-	renewTimes(t, n, 1)
+	connectAll(t, n)
 	mocks[0].isSilent.Store(true)
-	_, err := n.exchange(background, mocks[0].URL, request{method: "GET", path: "/"}, 50*time.Millisecond)
+	err := tryAt(background, n, mocks[0].URL, request{method: "GET", path: "/"}, 50*time.Millisecond)
 	until(func() bool { return mocks[0].closed.Load() == mocks[0].accepted.Load() })
 	if !errors.Is(err, context.DeadlineExceeded) || mocks[1].closed.Load() != 0 {
 		t.Error(err, mocks[1].closed.Load())
@@ -173,33 +177,6 @@ func stallingNode(t *testing.T) (*nodes, string, net.Listener) {
 	n, err := newNodes(Options{Endpoints: []string{address}})
 	check(t, err)
 	return n, address, listener
-}
-
-func TestAloneReplacesAStalledHandshakeWithThatOfAWaitingRequest(t *testing.T) {
-	t.Parallel()
-	n, address, listener := stallingNode(t)
-	ctx, abandon := context.WithCancel(background)
-	results := make(chan error, 2)
-	connect := func(r request, timeout time.Duration) net.Conn {
-		go func() {
-			_, err := n.exchange(ctx, address, r, timeout)
-			results <- err
-		}()
-		conn, err := listener.Accept()
-		check(t, err)
-		t.Cleanup(func() { conn.Close() })
-		return conn
-	}
-	connect(probeRequest, time.Minute)
-	second := connect(probeRequest, time.Minute)
-	if err := <-results; !errors.Is(err, errHandshakeStalled) {
-		t.Error(err)
-	}
-	abandon()
-	second.SetDeadline(time.Now().Add(handshakeTimeout / 2))
-	if _, err := io.Copy(io.Discard, second); errors.Is(err, os.ErrDeadlineExceeded) {
-		t.Error("the abandoned handshake is still in flight")
-	}
 }
 
 func TestAloneServesABurstOverTLS(t *testing.T) {
@@ -243,15 +220,14 @@ func TestAloneExplainsALapseToTheWork(t *testing.T) {
 	}
 }
 
-func TestAloneStartsKeepAlivesBesideAStalledHandshake(t *testing.T) {
+func TestAloneStartsOtherHandshakesBesideAStalledOne(t *testing.T) {
 	t.Parallel()
 	n, address, listener := stallingNode(t)
 	ctx, abandon := context.WithCancel(background)
-	requests, results := []request{probeRequest, renewalOf(n), renewalOf(n)}, make(chan error)
+	requests, results := []request{{method: "GET"}, {method: "GET"}, renewalOf(n), renewalOf(n)}, make(chan error)
 	for _, r := range requests {
 		go func(r request) {
-			_, err := n.exchange(ctx, address, r, time.Minute)
-			results <- err
+			results <- tryAt(ctx, n, address, r, time.Minute)
 		}(r)
 		conn, err := listener.Accept()
 		check(t, err)

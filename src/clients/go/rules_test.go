@@ -98,7 +98,8 @@ var rules = map[string]rule{
 		return object{"timeoutMs": defaultTimeout.Milliseconds(), "redirectsMax": redirectsMax}
 	}),
 
-	"keepalives/rotation": ruleOf(runRotation),
+	"addresses/table": ruleOf(runTable),
+
 	"keepalives/hedge": ruleOf(func(given struct{ LeftMs int64 }) object {
 		return object{"pauseMs": hedgePause(milliseconds(given.LeftMs)).Milliseconds()}
 	}),
@@ -125,9 +126,6 @@ var rules = map[string]rule{
 		HasUntried           bool
 	}) object {
 		return object{"pauseMs": copyPause(int(given.Pauses), given.HasUntried, milliseconds(given.RetryAfterMs)).Milliseconds()}
-	}),
-	"keepalives/handshake": ruleOf(func(given struct{ Replacements int }) object {
-		return object{"stalledMs": handshakeStalledAfter(given.Replacements).Milliseconds()}
 	}),
 	"keepalives/lapse": ruleOf(func(given struct {
 		RenewedAgoMs, StalledMs int64
@@ -227,43 +225,54 @@ var rules = map[string]rule{
 	}),
 }
 
-func runRotation(given givenRotation) object {
-	var r rotation
+func runTable(given givenTable) object {
+	var table addressTable
+	all := func(urls []string) (addresses []*address) {
+		for _, url := range urls {
+			addresses = append(addresses, table.at(url))
+		}
+		return addresses
+	}
+	for _, a := range all(append(given.Configured, given.Discovered...)) {
+		a.node, a.isTrusted = a.url[:1], slices.Contains(given.Configured, a.url)
+	}
 	chosen, closed := []any{}, []string{}
 	for _, step := range given.Steps {
 		switch now := time.UnixMilli(step.NowMs); step.Do {
-		case "pick":
-			started := map[string]int{}
-			for i, address := range step.Started {
-				started[address] = i + 1
-			}
-			chosen = append(chosen, r.pick(given.Candidates, started, step.Pending))
-		case "grow":
-			if address := r.grow(given.Candidates, now); address != "" {
-				chosen = append(chosen, address)
+		case "call", "keepalive":
+			chosen = append(chosen, table.pick(step.Do == "keepalive", all(step.Tried), all(step.Pending)).url)
+		case "grow", "connect":
+			table.recordLatency(map[bool]time.Duration{true: 2 * time.Second}[step.Do == "grow" && !step.IsQuiet], true, now)
+			a := table.nextToOpen(now, step.Do == "connect", func(*address) bool { return true })
+			if (step.Do == "connect" || table.mayGrow(table.size, now, 1)) && a != nil {
+				chosen = append(chosen, a.url)
 			} else {
 				chosen = append(chosen, nil)
 			}
-		case "renewed":
-			closed = append(closed, r.recordRenewal(step.Address, step.Node, step.KeepAliveNodes)...)
-		case "responded":
-			r.recordFailure(step.Address, stateResponded, now)
-		case "failed":
-			r.recordFailure(step.Address, stateFailed, now)
+		case "resize":
+			for _, a := range table.resize(step.KeepAliveNodes) {
+				closed = append(closed, a.url)
+			}
+		case "up":
+			table.at(step.Address).isTrusted = true
+			table.recordSuccess(table.at(step.Address), step.Term, step.Leader)
+		default:
+			states := map[string]addressState{"rejecting": stateRejecting, "failed": stateFailed, "silent": stateSilent}
+			table.recordFailure(table.at(step.Address), states[step.Do], now)
 		}
 	}
-	slices.Sort(closed)
 	return object{"chosen": chosen, "closed": closed}
 }
 
 type (
-	givenRotation struct {
-		Candidates []string
-		Steps      []struct {
-			Do, Address, Node string
-			Started, Pending  []string
-			KeepAliveNodes    int
-			NowMs             int64
+	givenTable struct {
+		Configured, Discovered []string
+		Steps                  []struct {
+			Do, Address, Leader string
+			Tried, Pending      []string
+			KeepAliveNodes      int
+			NowMs, Term         int64
+			IsQuiet             bool
 		}
 	}
 	givenGrant   struct{ SentAtMs, ReceivedAtMs, LeaseMs, RenewAfterMs int64 }

@@ -41,8 +41,7 @@ type session struct {
 
 // open opens a session, or joins that of a named holder.
 func (c *Client) open(ctx context.Context, ttl time.Duration, label string) (*session, error) {
-	hasResponded, err := c.nodes.checkCluster(ctx)
-	if err != nil {
+	if err := c.nodes.checkCluster(ctx); err != nil {
 		return nil, err
 	}
 	id := newID()
@@ -60,10 +59,6 @@ func (c *Client) open(ctx context.Context, ttl time.Duration, label string) (*se
 		body["sessionId"] = id
 		sent, cluster := c.clock.now(), c.nodes.currentCluster()
 		opened, err := c.nodes.request(ctx, request{method: "POST", path: "/v1/sessions", body: body, cluster: cluster})
-		if err == nil && !hasResponded { // The nodes have started since the first check.
-			hasResponded = true
-			_, err = c.nodes.checkCluster(ctx)
-		}
 		switch {
 		case cluster.ctx.Err() != nil: // Open it in the new cluster.
 		case opened.Ended.session.LostHolds && c.isNamed():
@@ -89,7 +84,6 @@ func (c *Client) startSession(id string, cluster *identity, sent time.Duration, 
 	s.ctx, s.cancel = context.WithCancelCause(c.ctx)
 	c.run(s.enforceDeadlines)
 	c.run(func() { s.keepAlive(leaseOf(sent, opened).renewAt) })
-	c.run(func() { c.nodes.discover(s.ctx) })
 	return s
 }
 
@@ -266,7 +260,7 @@ func (s *session) sendRenewal(ctx context.Context, seen int64) (response, error)
 	r := request{method: "POST", path: "/v1/sessions/" + s.id + ":keepalive", timeout: timeout, isRenewal: true, cluster: s.cluster}
 	r.body = map[string]any{"seen": seen}
 	var logOnce sync.Once
-	renewal, err := s.client.nodes.keepAlive(ctx, s.ctx, r, func(address string, why error) {
+	r.onFailure = func(address string, why error) {
 		failure := fmt.Errorf("%w: %s: %w", ErrUnavailable, address, why)
 		if s.client.clock.now()-sent > timeout/2 { // An ordinary failover deserves no warning.
 			logOnce.Do(func() { s.logFailure(failure) })
@@ -274,10 +268,8 @@ func (s *session) sendRenewal(ctx context.Context, seen int64) (response, error)
 		s.mutex.Lock()
 		defer s.mutex.Unlock()
 		s.history.tries[address], s.history.failure = why.Error(), failure
-	})
-	if index := renewal.ConfigurationIndex; index != nil {
-		s.client.nodes.followConfiguration(*index)
 	}
+	renewal, err := s.client.nodes.keepAlive(ctx, s.ctx, r)
 
 	s.mutex.Lock()
 	defer s.mutex.Unlock()

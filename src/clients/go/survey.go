@@ -5,13 +5,14 @@ const confirmations = 16
 
 // survey collects the cluster IDs that the configured endpoints report. The cases are in test/conformance/rules/clusters.json.
 type survey struct {
-	ids    map[string]string // The latest, by endpoint.
-	counts map[string]int    // By endpoint.
-	seen   map[string]bool   // By cluster ID.
+	ids     map[string]string // The latest, by endpoint.
+	counts  map[string]int    // By endpoint.
+	seen    map[string]bool   // By cluster ID.
+	queried map[string]bool   // The endpoints whose first query has ended.
 }
 
 func newSurvey() *survey {
-	return &survey{ids: map[string]string{}, counts: map[string]int{}, seen: map[string]bool{}}
+	return &survey{ids: map[string]string{}, counts: map[string]int{}, seen: map[string]bool{}, queried: map[string]bool{}}
 }
 
 // record returns true if the endpoint must be queried again. currentID is empty while it is unknown.

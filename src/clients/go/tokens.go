@@ -110,7 +110,7 @@ func refreshTimeOf(token string) time.Time {
 // sendAuthenticated sends the request with the current token, or with the last accepted one if the node cannot verify that. The choice is
 // made per request, because nodes accept an expired JWT for renewals but not for acquires.
 func (t *transport) sendAuthenticated(r request, send func(token string) (response, error)) (result response, err error) {
-	if t.tokenFile != "" && (r.isRenewal || r.isDiscovery || r.isProbe) {
+	if t.tokenFile != "" && r.isBackground() {
 		t.tokenReads.run(t.readToken)
 	} else {
 		_ = t.readToken()

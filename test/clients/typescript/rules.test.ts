@@ -6,9 +6,9 @@ import { holdPolicyOf } from "../../../src/clients/typescript/acquire/hold-polic
 import { deliveryOf, hasTermFailed, outcomeOf } from "../../../src/clients/typescript/acquire/outcome.ts";
 import { createClaims } from "../../../src/clients/typescript/protocol/claims.ts";
 import type { JobReport } from "../../../src/clients/typescript/protocol/job-reports.ts";
-import { Addresses } from "../../../src/clients/typescript/routing/addresses.ts";
+import { type AddressState, AddressTable } from "../../../src/clients/typescript/routing/address-table.ts";
 import { type Backoff, backoffMs } from "../../../src/clients/typescript/routing/backoff.ts";
-import { findOtherCluster } from "../../../src/clients/typescript/routing/cluster-id-check.ts";
+import { redirectsMax } from "../../../src/clients/typescript/routing/call.ts";
 import {
   type CopyFailure,
   hedgeMs,
@@ -17,9 +17,7 @@ import {
 } from "../../../src/clients/typescript/routing/copies.ts";
 import { mayFailFast, type OutageFacts } from "../../../src/clients/typescript/routing/fail-fast.ts";
 import { RequestFailures } from "../../../src/clients/typescript/routing/request-failures.ts";
-import { redirectsMax } from "../../../src/clients/typescript/routing/request-route.ts";
-import { defaultTimeoutMs } from "../../../src/clients/typescript/routing/requests.ts";
-import { Rotation, type Tries } from "../../../src/clients/typescript/routing/rotation.ts";
+import { createRequests, defaultTimeoutMs } from "../../../src/clients/typescript/routing/requests.ts";
 import { Survey } from "../../../src/clients/typescript/routing/survey.ts";
 import type { ApiRequest } from "../../../src/clients/typescript/routing/try.ts";
 import { explainLapse, type Lapse } from "../../../src/clients/typescript/session/lapse.ts";
@@ -43,7 +41,6 @@ import {
   beginElapsed,
   type ClockSample,
 } from "../../../src/clients/typescript/transport/elapsed.ts";
-import { handshakeStalledMs } from "../../../src/clients/typescript/transport/handshakes.ts";
 import { machineHost } from "../../../src/clients/typescript/transport/host.ts";
 import { NotRecordedError } from "../../../src/clients/typescript/values/errors.ts";
 import { root } from "../../support/root.ts";
@@ -69,12 +66,16 @@ interface GivenGrant extends Pick<LeaseGrant, "leaseMs" | "renewAfterMs" | "revo
   readonly receivedAtMs: number;
 }
 
-interface RotationStep extends Tries {
-  do: "pick" | "grow" | "renewed" | "responded" | "failed";
+interface TableStep {
+  do: "call" | "keepalive" | "grow" | "connect" | "resize" | AddressState;
   address: string;
-  node: string;
   nowMs: number;
+  tried?: string[];
+  pending?: string[];
+  isQuiet?: boolean;
   keepAliveNodes?: number;
+  term?: number;
+  leader?: string;
 }
 
 interface GivenWork {
@@ -96,28 +97,34 @@ const rules: Readonly<Record<string, (given: never) => object>> = {
   "retries/permanent"(given: GivenResponse) {
     const [result, failures] = [classified(given), new RequestFailures()];
     if (result.kind !== "failure") return result;
-    failures.add(origin, result.failure, { isCutShort: false, isFallingBack: false, hasResponded: false });
+    failures.add(origin, result.failure, { isCutShort: false, hasResponded: false });
     return { isPermanent: failures.haveAllFailedPermanently([origin]) };
   },
   "retries/limits": () => ({ timeoutMs: defaultTimeoutMs, redirectsMax }),
 
-  "keepalives/rotation"({ candidates, steps }: { candidates: string[]; steps: RotationStep[] }) {
-    const [rotation, chosen, closed] = [new Rotation(), [] as (string | null)[], [] as string[]];
-    for (const step of steps)
-      if (step.do === "pick") chosen.push(rotation.pick(candidates, step));
-      else if (step.do === "grow") chosen.push(rotation.grow(candidates, step.nowMs) ?? null);
-      else if (step.do === "renewed")
-        closed.push(...rotation.recordRenewal(step.address, step.node, step.keepAliveNodes));
-      else rotation.recordFailure(step.address, step.do, step.nowMs);
-    return { chosen, closed: closed.sort() };
+  "addresses/table"(given: { configured: string[]; discovered?: string[]; steps: TableStep[] }) {
+    const [table, chosen, closed] = [new AddressTable(given.configured), [] as unknown[], [] as string[]];
+    const all = (urls: string[] = []) => urls.map((url) => table.at(url));
+    for (const each of [...table.all, ...all(given.discovered)]) each.node = each.url[0];
+    for (const { do: action, nowMs, ...step } of given.steps)
+      if (action === "call" || action === "keepalive")
+        chosen.push(table.pick(action === "keepalive", all(step.tried), all(step.pending)).url);
+      else if (action === "grow" || action === "connect") {
+        table.recordLatency(action === "grow" && !step.isQuiet ? 2_000 : 0, true, nowMs);
+        const mayOpen = action === "connect" || table.mayGrow(table.size, nowMs, () => 1);
+        chosen.push(table.nextToOpen(nowMs, action === "connect", () => mayOpen)?.url ?? null);
+      } else if (action === "resize") closed.push(...table.resize(step.keepAliveNodes).map(({ url }) => url));
+      else if (action === "up") {
+        table.at(step.address).isTrusted = true;
+        table.recordSuccess(table.at(step.address), step.term ?? 0, step.leader);
+      } else table.at(step.address).recordFailure(action, nowMs);
+    return { chosen, closed };
   },
+
   "keepalives/hedge": (given: { leftMs: number }) => ({ pauseMs: hedgeMs(given.leftMs) }),
   "keepalives/copies": (given: { pendingMs: number[]; silentMs?: number }) =>
     nextCopy(given.pendingMs, given.silentMs),
   "keepalives/retry": (given: CopyFailure) => ({ pauseMs: retryMs(given) }),
-  "keepalives/handshake": (given: { replacements: number }) => ({
-    stalledMs: handshakeStalledMs(given.replacements),
-  }),
   "keepalives/lapse": (given: Lapse) => ({ text: explainLapse(given) }),
 
   "leases/lease"({ grants, nowMs }: { grants: [GivenGrant, ...GivenGrant[]]; nowMs: number }) {
@@ -154,9 +161,9 @@ const rules: Readonly<Record<string, (given: never) => object>> = {
       if (clusterId === null) throw new Error("connection refused");
       return { status: 200, headers: { "holdfast-node": "n" }, text: JSON.stringify({ clusterId }) };
     };
-    const options = { endpoints, isShuffled: false, isAnonymous: false, clusterId: undefined, replaced() {} };
-    const failure = await findOtherCluster(new Addresses({ ...machineHost, exchange }, options));
-    return { isMixed: failure?.code === "two-clusters" };
+    const requests = createRequests({ endpoints, timeoutMs: 1_000, host: { ...machineHost, exchange } });
+    await requests.checkCluster().catch(() => undefined);
+    return { isMixed: requests.mismatch?.failure.code === "two-clusters" };
   },
 
   "outages/fail-fast": (given: OutageFacts) => ({ mayFailFast: mayFailFast(given) }),

@@ -1,5 +1,6 @@
 import type { Scenario } from "../scene.ts";
 import { addresses } from "./addresses.ts";
+import { budgets } from "./budgets.ts";
 import { cluster } from "./cluster.ts";
 import { concurrency } from "./concurrency.ts";
 import { credentials } from "./credentials.ts";
@@ -21,6 +22,7 @@ export const scenarios: readonly Scenario[] = [
   ...outages,
   ...proxies,
   ...cluster,
+  ...budgets,
   ...otherClusters,
   ...overload,
   ...addresses,

@@ -1,6 +1,7 @@
 /** A lock from another cluster excludes no one, so a client changes clusters only where it was told to look. */
 import { expect } from "vitest";
 import { bodyOf } from "../../support/cluster.ts";
+import { ClientProxy } from "../proxy.ts";
 import { type Scenario, type Scene, shortTtlMs, startCluster } from "../scene.ts";
 
 async function startOther(scene: Scene): Promise<string> {
@@ -10,6 +11,21 @@ async function startOther(scene: Scene): Promise<string> {
 }
 
 export const otherClusters: readonly Scenario[] = [
+  {
+    title: "takes no lock outside the cluster of its first endpoint, even if that is slow",
+    needs: ["failover"],
+    async run(scene) {
+      const other = await startOther(scene);
+      const slow = await ClientProxy.start([other]);
+      scene.defer(() => slow.close());
+      slow.responseDelayMs = 1_000;
+      const { client } = await scene.client({ nodeUrls: [slow.urlOf(other), ...scene.cluster.urls] });
+
+      await client.request(scene.name("a")).reply;
+
+      expect(await scene.operator.heldUnder(scene.prefix)).toEqual([]);
+    },
+  },
   {
     title: "never uses another cluster at an advertised address",
     needs: ["failover"],

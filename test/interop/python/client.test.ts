@@ -297,15 +297,11 @@ for wrong in ("redis://127.0.0.1:6379", "127.0.0.1:port", "http://", "7400", ","
 
   it("ignores discovered plain HTTP nodes if all configured endpoints use TLS", async () => {
     const program = python(`
-from holdfast._nodes import Nodes
-for named in ("https://a", "https://a,http://b"):
-    nodes = Nodes(named, None, None, 1)
-    nodes._transport.get().routes.probe_unusable = lambda: None
-    nodes.request = lambda *_, **__: (200, {"members": [{"http": "http://c"}, {"http": "https://d"}, {"id": "e"}]})
-    nodes._learn()
-    nodes.request = lambda *_, **__: (403, {"code": "forbidden"})
-    nodes._learn()
-    print(*nodes._addresses.known)`);
+from holdfast._endpoints import Endpoints
+for named in (["https://a"], ["https://a", "http://b"]):
+    endpoints = Endpoints(named, False)
+    endpoints.adopt([{"id": "c", "http": "http://c"}, {"id": "d", "http": "https://d"}, {"id": "e"}])
+    print(*endpoints.given, *endpoints.members)`);
 
     expect(await program.ended, program.output).toBe(0);
     expect(program.output).toBe("https://a https://d\nhttps://a http://b http://c https://d\n");
@@ -565,7 +561,7 @@ def rows():
 suspended = rows()
 next(suspended)
 h.lock("${name}").acquire()
-h._nodes._discover_at = 0  # The next request starts a thread.
+h._nodes._routing.get().transport.discover_at = 0  # The next request starts a thread.
 ${more}`);
 
     expect(await program.ended, program.output).toBe(0);

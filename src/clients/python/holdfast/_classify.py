@@ -37,6 +37,10 @@ class Reply(NamedTuple):
         return int(term) if term.isdecimal() else 0
 
     @property
+    def is_proxied(self) -> bool:
+        return "holdfast-revision" not in self.headers
+
+    @property
     def is_permanent(self) -> bool:
         """Whether the endpoint seems misconfigured, so that every retry would fail in the same way."""
         if self.verdict is Verdict.NOT_NODE:

@@ -42,7 +42,6 @@ class Credentials:
         # The last two accepted tokens, newest first. One node may accept a JWT that another cannot verify.
         self._accepted = "", ""
         self._unverified = "", 0.0  # A JWT whose key a node lacks, and when to try it again.
-        self.is_anonymous = False  # If true, no token may be sent.
 
     def prepare(self, timeout: float) -> None:
         """Gets a token function's first token, or refreshes a JWT in the background."""
@@ -149,7 +148,6 @@ class Credentials:
         copy = Credentials(self._token, self._ca, self._token_file, self._timeout)
         if self._loaded is not None:  # The fallback if the files are no longer readable.
             copy._loaded = [], self._loaded[1], self._loaded[2]
-        copy.is_anonymous = self.is_anonymous
         return copy
 
     def _read_token(self) -> str:

@@ -9,7 +9,7 @@ import urllib.parse
 from typing import Iterable
 
 from ._classify import Unusable
-from ._errors import HoldfastError
+from ._errors import HoldfastError, Json
 from ._http import Disconnected, NotHttp
 
 DEV_ENDPOINTS = [f"http://127.0.0.1:{port}" for port in (7400, 7401, 7402)]
@@ -17,17 +17,23 @@ _EXPIRED_CODE = 10
 _NAME_MISMATCH_CODES = (62, 64)  # OpenSSL's verification errors for a host name and an IP address.
 
 
-class Addresses:
-    """Other threads read the lists, so they are replaced, never modified."""
+class Endpoints:
+    """What a client knows of its addresses that stays true in the child of a fork."""
 
-    def __init__(self, given: list[str]) -> None:
-        self.given = given
-        self.known = given  # The given and the discovered addresses.
-        self.current: str | None = None  # Where requests start: usually the leader. None after it has failed.
+    def __init__(self, listed: list[str], is_secured: bool) -> None:
+        self.given = [parse_address(each, "https" if is_secured else "http") for each in listed]
+        self.members: dict[str, str] = {}  # The node ID for each advertised address.
+        self.has_responded = False
+        self.is_anonymous = False  # If true, no token may be sent.
+        plain = [parse_address(each) for each in listed]
+        may_fall_back = plain != self.given and not any(each.startswith("https:") for each in plain)
+        self.plain = plain if may_fall_back else None  # What replaces `given` if the cluster has no TLS.
 
-    def avoid(self, address: str) -> None:
-        if self.current == address:
-            self.current = None
+    def adopt(self, members: list[Json]) -> None:
+        """Ignores addresses without TLS if all given ones have it."""
+        allows_plain = any(each.startswith("http:") for each in self.given)
+        ids = {origin_of(each.get("http", "")): each["id"] for each in members}
+        self.members = {url: ids[url] for url in ids if url and (allows_plain or url.startswith("https:"))}
 
 
 def list_endpoints(endpoints: str | Iterable[str] | None) -> list[str]:
@@ -55,6 +61,14 @@ def parse_address(text: str, scheme: str = "http") -> str:
     except ValueError:  # The port is not a number.
         pass
     raise HoldfastError("setup", f"{text} is no address of a node; one is http://10.0.3.7:7400")
+
+
+def origin_of(url: str) -> str:
+    """For a URL in a response. Returns an empty string if it is invalid."""
+    try:
+        return without_prefix(parse_address(url))
+    except HoldfastError:
+        return ""
 
 
 def without_prefix(address: str) -> str:

@@ -1,143 +1,92 @@
 """Detects a dead node for all of a client's requests at once.
 
-A dead machine refuses nothing, so requests to it would hang until their timeouts. While any attempt is
-slow, one thread long-polls another node. That node responds when it knows the leader of a later term, or
-when the follower that the client uses has gone silent.
+A dead machine refuses nothing, so requests to it would hang until their timeouts. While tries at an
+address are slow, one thread long-polls another node. That node responds when it knows the leader of a later
+term, or when the slow one has gone silent.
 """
 
 from __future__ import annotations
 
 import contextlib
-import itertools
-import threading
+import socket
 import time
 import urllib.parse
-from typing import Callable
 
+from ._addresses import SLOW_SECONDS, Address
 from ._concurrency import start_thread
-from ._endpoints import parse_address
+from ._discovery import Discovery
 from ._errors import Json
+from ._http import Request
+from ._transport import OVERDUE_SECONDS_MAX, Transport, Try
 
-_POLL_SECONDS = 25
+_POLL_SECONDS = 10
 _SILENT_MS = 2_500
-_RETRY_SECONDS = 0.25
-_RETRY_SECONDS_MAX = 8.0
 _REJECTED_SECONDS = 60.0
-# Consecutive long polls are slow with short gaps between them. The watch outlasts those gaps.
-_LINGER_SECONDS = 1.0
-
-# Sends one GET: origin, path, timeout, and a function that returns true to abandon the request.
-Get = Callable[[str, str, float, Callable[[], bool]], "tuple[int, Json]"]
-
-
-class Attempt:
-    """One request to one node."""
-
-    def __init__(self, origin: str, term: int) -> None:
-        self.origin = origin
-        self.term = term  # The latest term known when the request was sent, or 0.
-        self.resend_to: str | None = None  # Set when the node is found to be dead or replaced.
 
 
 class FailoverWatch:
-    def __init__(self, get: Get, origins: Callable[[], list[str]]) -> None:
-        self.term = 0
-        self.members: list[Json] = []
-        self.ids: dict[str, str] = {}  # The ID that the node at each origin has reported.
-        self._get, self._origins = get, origins
-        self._mutex = threading.RLock()
-        self._slow: dict[Attempt, None] = {}
-        self._slow_at = 0.0
-        self._is_running = False
+    def __init__(self, transport: Transport, discovery: Discovery) -> None:
+        self._transport, self._discovery = transport, discovery
+        self._watched: dict[Address, object] = {}
+        self._poll_at = 0.0
 
-    def add(self, attempt: Attempt) -> None:
-        with self._mutex:
-            self._slow[attempt] = None
-            if not self._is_running:
-                with contextlib.suppress(RuntimeError):  # Without a thread, the timeouts still apply.
-                    start_thread(self._run, "failover")
-                    self._is_running = True
-
-    def discard(self, attempt: Attempt) -> None:
-        if attempt in self._slow:
-            self._slow_at = time.monotonic()
-            del self._slow[attempt]
-
-    def _is_idle(self) -> bool:
-        return not self._slow and time.monotonic() - self._slow_at > _LINGER_SECONDS
-
-    def _run(self) -> None:
-        backoff, next_poll_at = _RETRY_SECONDS, 0.0
-        for turn in itertools.count():
-            while not self._is_idle() and (not self._slow or time.monotonic() < next_poll_at):
-                time.sleep(0.05)
-            with self._mutex:
-                if self._is_idle():
-                    self._is_running = False
-                    return
+    def tick(self, attempt: Try) -> None:
+        """Raises a timeout if the try's node is found to be dead or deposed."""
+        address, now = attempt.address, time.monotonic()
+        if now - attempt.sent < SLOW_SECONDS:
+            return
+        address.slow[attempt] = None
+        others = self._transport.table.ranked(lambda each: each.is_open and not each.is_same_node(address))
+        # Another node can take these over without losing work: an unsent try, and a new client's query.
+        is_raced = attempt.is_unreached or (attempt.request.is_discovery and attempt.is_overdue)
+        if attempt.is_abandoned or (is_raced and others and not address.is_open):
+            attempt.is_abandoned = True
+            raise socket.timeout
+        if not others:
+            self._maybe_connect_beside(attempt)
+        elif now >= self._poll_at and self._watched.setdefault(address, others) is others:
             try:
-                delay, backoff = self._poll(turn), _RETRY_SECONDS
-            except Exception:  # The polled node may be down too. The next turn polls another.
-                delay, backoff = backoff, min(2 * backoff, _RETRY_SECONDS_MAX)
-            next_poll_at = time.monotonic() + delay
+                start_thread(lambda: self._poll(address, others[0]), "failover")
+            except RuntimeError:  # Without a thread, the timeouts still apply.
+                del self._watched[address]
 
-    def _node_at(self, origin: str) -> str:
-        """Returns the node's ID or else the origin. The client may know it by another name than its peers."""
-        advertised = (str(each["id"]) for each in self.members if _origin_of(each) == origin)
-        return next(advertised, self.ids.get(origin, origin))
+    def _maybe_connect_beside(self, attempt: Try) -> None:
+        """A new client's slow call is no reason, because its whole fleet may be starting."""
+        address, is_poll = attempt.address, attempt.request.held > 0
+        is_settled = time.monotonic() - self._transport.responded_at > OVERDUE_SECONDS_MAX
+        if is_poll and self._transport.discover_at == 0:  # Its first request is a long poll.
+            self._discovery.maybe_refresh(address)
+        elif attempt.is_overdue:
+            self._discovery.connect(True, lambda each: not each.is_same_node(address))
+        elif address.is_open and (is_settled or is_poll):
+            self._discovery.maybe_grow(2)
 
-    def _suspects(self) -> set[tuple[str, int]]:
-        return {(each.origin, each.term) for each in list(self._slow)}
-
-    def _poll(self, turn: int) -> float:
-        """Polls one node, and returns the delay before the next poll."""
-        suspects = self._suspects()
-        used = {self._node_at(origin) for origin, _ in suspects}
-        others = [origin for origin in self._origins() if self._node_at(origin) not in used]
-        if not suspects or not others:
-            return _RETRY_SECONDS
-        origin, term = others[turn % len(others)], min(term for _, term in suspects)
-        path, timeout = "/v1/cluster", 2
-        if term > 0 and self.members:  # Otherwise, they must be fetched first.
-            ids = [each["id"] for each in self.members if each["id"] in used]
-            query = {"afterTerm": term, "pollMs": _POLL_SECONDS * 1000, **({"member": ids[0]} if ids else {})}
-            path, timeout = f"{path}?{urllib.parse.urlencode(query)}", timeout + _POLL_SECONDS
-
-        def is_obsolete() -> bool:
-            return self._is_idle() or not self._suspects() <= suspects
-
-        try:
-            status, view = self._get(origin, path, timeout, is_obsolete)
-        except Exception:
-            if is_obsolete():
-                return 0
-            raise
-        if status == 422 or view.get("code") == "overloaded":  # An older node, or one without capacity.
-            return _REJECTED_SECONDS
-        return 0 if self._handle_view(origin, view) else _RETRY_SECONDS
-
-    def _handle_view(self, polled: str, view: Json) -> bool:
-        """Redirects the attempts at a dead node. Returns true if the view changes the next poll."""
-        term, members = view["term"], view["members"]
-        if "leader" not in view:
-            return False
-        has_news = bool(members) and not self.members
-        self.term, self.members = term, members
-        leader = next((_origin_of(each) for each in members if each["id"] == view["leader"]), None)
-        silent = [each["id"] for each in members if _is_silent_follower(each)]
-        for attempt in list(self._slow):
-            if 0 < attempt.term < term and self._node_at(attempt.origin) != view["leader"]:
-                attempt.resend_to = leader if leader in self._origins() else polled
-            elif self._node_at(attempt.origin) in silent:
-                # The client may use a follower because it cannot reach the leader, but it reaches `polled`.
-                attempt.resend_to = polled
-            has_news = has_news or attempt.term < term
-            attempt.term = max(attempt.term, term)
-        return has_news
+    def _poll(self, address: Address, other: Address) -> None:
+        """The poll outlasts the slow tries, because abandoning it would close a connection."""
+        table = self._transport.table
+        term = min((each.term for each in list(address.slow)), default=table.term)
+        path = f"/v1/cluster?afterTerm={term}&pollMs={_POLL_SECONDS * 1000}"
+        path += f"&member={urllib.parse.quote(address.node)}" if address.node else ""
+        self._poll_at = time.monotonic() + SLOW_SECONDS
+        with contextlib.suppress(Exception):  # The polled node may be down too. The next poll avoids it.
+            poll = Try(other, Request("GET", path, {}, held=_POLL_SECONDS, is_discovery=True), 0, table)
+            view = self._discovery.send(poll, _POLL_SECONDS + OVERDUE_SECONDS_MAX).body
+            if view.get("code") == "invalid" or view.get("reason") == "watchers":  # Too old, or too busy.
+                self._poll_at += _REJECTED_SECONDS
+            elif "leader" in view:
+                _handle_view(address, view)
+        del self._watched[address]
 
 
-def _origin_of(member: Json) -> str | None:
-    return parse_address(member["http"]) if "http" in member else None
+def _handle_view(address: Address, view: Json) -> None:
+    """Abandons the tries at a deposed leader or a silent follower. A healthy one reports a change itself."""
+    term, leader, node = view["term"], view["leader"], address.node
+    is_silent = any(each["id"] == node and _is_silent_follower(each) for each in view["members"])
+    for attempt in list(address.slow):
+        may_have_led = not attempt.leader or node in ("", attempt.leader)
+        attempt.is_abandoned |= is_silent or (0 < attempt.term < term and may_have_led and node != leader)
+        if term > attempt.term:
+            attempt.term, attempt.leader = term, leader
 
 
 def _is_silent_follower(member: Json) -> bool:

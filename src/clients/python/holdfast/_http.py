@@ -19,9 +19,10 @@ import urllib.parse
 import weakref
 from typing import Callable, NamedTuple, TypeVar
 
+from ._addresses import SLOW_SECONDS
 from ._concurrency import SLICE_SECONDS, Tick
 from ._fork import PerProcess
-from ._handshakes import Handshake, Handshakes
+from ._handshakes import Handshakes
 from ._lookup import lookup
 from ._signals import reraise_if_from_handler
 from ._version import __version__
@@ -49,9 +50,17 @@ class Request(NamedTuple):
     path: str
     headers: dict[str, str]
     body: bytes = b""
+    held: float = 0  # How long a node may keep it open.
     is_keepalive: bool = False
+    is_discovery: bool = False
+    on_unreached: Callable[[], None] | None = None  # Called while a TCP connection is slow to open.
     # Returns the time until the next tick, for a request that does not need frequent ones.
     next_slice: Callable[[], float] | None = None
+
+    @property
+    def is_background(self) -> bool:
+        """Whether the client sends it on its own."""
+        return self.is_keepalive or self.is_discovery
 
 
 class Response(NamedTuple):
@@ -61,19 +70,17 @@ class Response(NamedTuple):
 
 
 class Pool:
-    """Keeps idle connections. Apart from `retained`, it has no more than it has had concurrent requests."""
+    """Keeps the idle connections to each node."""
 
-    def __init__(self, handshakes: dict[str, Handshakes] | None = None) -> None:
-        """A client's pools share `handshakes`. Like `retained`, it names nodes by URLs without a path."""
-        self.retained: set[str] = set()  # A request to another node does not close the connections to these.
-        self._handshakes = {} if handshakes is None else handshakes
+    def __init__(self) -> None:
+        self._handshakes: dict[str, Handshakes] = {}  # By URL without a path.
         self._idle: dict[_Connection, bool] = {}  # Oldest first. The thread that pops one owns it.
-        self._is_closed = False
+        self.is_closed = False
 
     def send(self, origin: str, tls: ssl.SSLContext | None, request: Request, tick: Tick) -> Response:
         """The request must be idempotent: it is resent if the peer had closed the idle connection."""
         while True:
-            connection = self._take(origin, tls) or self._connect(origin, tls, request, tick)
+            connection = self._take(origin, tls, request) or self._connect(origin, tls, request, tick)
             was_idle = connection.is_reusable
             try:
                 return self._exchange(connection, request, tick)
@@ -86,7 +93,7 @@ class Pool:
 
     def close(self) -> None:
         """Closes the idle connections. Later requests still work, but do not keep theirs."""
-        self._is_closed = True
+        self.is_closed = True
         for node in {each.node for each in self._idle.copy()}:
             self.close_idle(node)
 
@@ -95,36 +102,33 @@ class Pool:
             if each.node == node and each.used_at <= unused_since and self._idle.pop(each, False):
                 each.close()
 
-    def _take(self, origin: str, tls: ssl.SSLContext | None) -> _Connection | None:
-        for each in reversed(self._idle.copy()):
-            if (each.origin == origin or each.node not in self.retained) and self._idle.pop(each, False):
-                is_fresh = time.monotonic() - each.used_at < _IDLE_SECONDS_MAX
-                if is_fresh and each.origin == origin and each.tls is tls:
-                    return each
-                each.close()
-        return None
+    def _take(self, origin: str, tls: ssl.SSLContext | None, request: Request) -> _Connection | None:
+        usable, stale_at = [], time.monotonic() - _IDLE_SECONDS_MAX
+        for each in self._idle.copy():
+            if each.used_at < stale_at or (each.origin == origin and each.tls is not tls):
+                if self._idle.pop(each, False):
+                    each.close()
+            elif each.origin == origin:
+                usable.append(each)
+        # A wait leaves one connection for renewals, which must work even without spare file descriptors.
+        if request.held and not request.is_background and len(usable) == 1 and not usable[0].has_polled:
+            return None
+        return next((each for each in reversed(usable) if self._idle.pop(each, False)), None)
 
     def _connect(self, origin: str, tls: ssl.SSLContext | None, request: Request, tick: Tick) -> _Connection:
         """Returns a new connection, or one that becomes idle before the handshake may start."""
         connection = _Connection(origin, tls)
         if tls is None or request.is_keepalive:
-            return connection.open(tick)
-        queue = self._handshakes.setdefault(connection.node, Handshakes())
-        handshake = Handshake()
-
-        def tick_until_replaced() -> None:
-            tick()
-            if handshake.is_replaced:
-                raise socket.timeout
-
+            return connection.open(tick, request.on_unreached)
+        handshakes = self._handshakes.setdefault(connection.node, Handshakes())
         try:
-            queue.add(handshake)
-            while (idle := self._take(origin, tls)) is None and not handshake.may_start:
-                queue.wait(handshake, SLICE_SECONDS)
+            while not handshakes.take_turn(SLICE_SECONDS):
                 tick()
-            return idle or connection.open(tick_until_replaced)
+                if idle := self._take(origin, tls, request):
+                    return idle
+            return connection.open(tick, request.on_unreached)
         finally:
-            queue.remove(handshake)
+            handshakes.end_turn()
 
     def _exchange(self, connection: _Connection, request: Request, tick: Tick) -> Response:
         try:
@@ -138,7 +142,7 @@ class Pool:
                 self._handshakes[connection.node].offer_idle()
         else:
             connection.close()
-        if self._is_closed:
+        if self.is_closed:
             self.close()
         return response
 
@@ -149,6 +153,7 @@ class _Connection:
         self.origin, self.tls = origin, tls
         self.used_at = 0.0
         self.is_reusable = False
+        self.has_polled = False  # Its last request was a long poll.
         self._url = urllib.parse.urlsplit(origin)
         self.node = f"{self._url.scheme}://{self._url.netloc}"
         host = self._url.netloc.rpartition("@")[2]
@@ -165,8 +170,8 @@ class _Connection:
 
     __del__ = close
 
-    def open(self, tick: Tick) -> _Connection:
-        self._tick = tick
+    def open(self, tick: Tick, on_unreached: Callable[[], None] | None) -> _Connection:
+        self._tick, self._on_unreached = tick, on_unreached or _never
         try:
             self._open()
         except BaseException:
@@ -177,6 +182,7 @@ class _Connection:
     def exchange(self, request: Request, tick: Tick) -> Response:
         self._tick, self._next_slice, stream = tick, request.next_slice, self._socket
         assert stream is not None
+        self.has_polled = request.held > 0
         lines = [
             f"{request.method} {self._url.path}{request.path} HTTP/1.1",
             self._host_line,
@@ -230,7 +236,10 @@ class _Connection:
             # Unlike epoll and kqueue, these selectors need no file descriptor.
             with getattr(selectors, "PollSelector", selectors.SelectSelector)() as selector:
                 selector.register(stream, selectors.EVENT_WRITE)
+                waited = 0.0  # Without this process's own stalls.
                 while not selector.select(SLICE_SECONDS):
+                    if (waited := waited + SLICE_SECONDS) >= SLOW_SECONDS:
+                        self._on_unreached()
                     self._tick()
                     if time.monotonic() >= deadline:
                         raise socket.timeout

@@ -9,7 +9,7 @@ import time
 from typing import Callable
 
 from ._concurrency import start_thread
-from ._endpoints import Addresses
+from ._endpoints import Endpoints
 from ._errors import HoldfastError
 from ._survey import Survey, describe_mismatch
 
@@ -32,23 +32,35 @@ class Cluster:
 
 class Identity:
     def __init__(
-        self, addresses: Addresses, identify: Callable[[str], str], reset: Callable[[], None]
+        self, endpoints: Endpoints, identify: Callable[[str], str], reset: Callable[[], None]
     ) -> None:
         """`identify` requests an endpoint's cluster ID, and `reset` forgets the old cluster's members."""
         self.cluster = Cluster("")
-        self._addresses, self._identify, self._reset = addresses, identify, reset
+        self._endpoints, self._identify, self._reset = endpoints, identify, reset
         self._first_ids: dict[str, str] = {}  # The cluster ID that each configured endpoint reported first.
         self._mismatch: str | None = None
         self._surveying_until = 0.0  # A flag would stay set in the child of a fork.
 
-    def check(self) -> None:
+    @property
+    def needs_check(self) -> bool:
         """With endpoints of two clusters, two processes could hold the same lock, one in each."""
-        given = self._addresses.given
-        if len(given) > 1 and any(each not in self._first_ids for each in given):
-            deadline = time.monotonic() + _CHECK_SECONDS
-            for thread in self._survey():
-                thread.join(max(0, deadline - time.monotonic()))
-        self.check_not_mixed()
+        given = self._endpoints.given
+        return len(given) > 1 and any(each not in self._first_ids for each in given)
+
+    def check(self, reported: str, vouched: list[str], is_first_overdue: Callable[[], bool]) -> None:
+        """Queries the endpoints, except those for which a node of the `reported` cluster has vouched."""
+        survey, given, deadline = Survey(), self._endpoints.given, time.monotonic() + _CHECK_SECONDS
+        for each in given:
+            if reported and each in vouched:
+                self._record(survey, each, reported)
+        others = [each for each in given if each not in survey.ids]
+        for origin, thread in zip(others, self._survey(survey, others) if others else []):
+            thread.join(max(0, deadline - time.monotonic()))
+            # All clients with this list must agree with its first endpoint, wherever they start.
+            while origin == given[0] and origin not in survey.ids and thread.is_alive():
+                if is_first_overdue():
+                    break
+                thread.join(_CHECK_SECONDS / 10)
 
     def check_not_mixed(self) -> None:
         mismatch = self._mismatch
@@ -60,12 +72,11 @@ class Identity:
     def maybe_survey(self) -> None:
         if time.monotonic() >= self._surveying_until:
             with contextlib.suppress(RuntimeError):  # The interpreter is exiting, or is out of threads.
-                self._survey()
+                self._survey(Survey(), self._endpoints.given)
 
-    def _survey(self) -> list[threading.Thread]:
-        """Requests every configured endpoint's cluster ID, and adopts a new one that all responses have."""
-        cluster, pending = self.cluster, set(self._addresses.given)
-        survey = Survey()
+    def _survey(self, survey: Survey, origins: list[str]) -> list[threading.Thread]:
+        """Requests these endpoints' cluster IDs, and adopts a new one that all reports have."""
+        cluster, pending = self.cluster, set(origins)
 
         def query(origin: str) -> None:
             needs_more = True
@@ -75,16 +86,20 @@ class Identity:
                     reported = self._identify(origin)
                 if not reported or self.cluster is not cluster:
                     break
-                needs_more = survey.record(origin, reported, cluster.id)
-                self._first_ids.setdefault(origin, reported)
-                self._compare(dict(survey.ids))
+                needs_more = self._record(survey, origin, reported)
             pending.discard(origin)
             if not pending:
                 self._maybe_adopt(cluster, survey)
                 self._surveying_until = 0
 
         self._surveying_until = time.monotonic() + _SURVEY_SECONDS_MAX
-        return [start_thread(functools.partial(query, each), "check") for each in list(pending)]
+        return [start_thread(functools.partial(query, each), "check") for each in origins]
+
+    def _record(self, survey: Survey, origin: str, reported: str) -> bool:
+        self._first_ids.setdefault(origin, reported)
+        # `check` stops waiting once the survey has the report, so a mismatch must be known by then.
+        self._compare({**survey.ids, origin: reported})
+        return survey.record(origin, reported, self.cluster.id)
 
     def _compare(self, ids: dict[str, str]) -> None:
         if any(self._first_ids.get(origin, reported) != reported for origin, reported in ids.items()):

@@ -1,180 +1,203 @@
-"""One process's connections to a cluster, and single attempts over them."""
+"""One process's connections to a cluster. A try sends a request once, and updates the address table."""
 
 from __future__ import annotations
 
 import math
 import os
 import queue
+import random
 import socket
 import ssl
+import threading
 import time
-from typing import Callable
 
+from ._addresses import Address, AddressTable, State
 from ._classify import Reply, Unusable, Verdict, classify
 from ._concurrency import Tick
 from ._credentials import Credentials
-from ._endpoints import Addresses, explain_failure, without_prefix
+from ._endpoints import Endpoints, explain_failure, without_prefix
 from ._errors import HoldfastError, Json
-from ._failover import Attempt, FailoverWatch
-from ._handshakes import Handshakes
 from ._http import Pool, Request
 from ._identity import Cluster, Identity
-from ._routes import Routes
 from ._signals import reraise_if_from_handler
 
 REQUESTS_MAX = 16
-ATTEMPT_SECONDS = 5.0
-_SLOW_SECONDS = 0.2
+# How long a node that hangs can delay a new client. With 2 s, a slow cluster's clients keep each other out.
+OVERDUE_SECONDS_MAX = 5.0
+_DISCOVERY_SECONDS = 60.0
 
 
 class Abandoned(Exception):
     """The caller no longer needs the response."""
 
 
-class Rerouted(Exception):
-    """The node is dead or no longer the leader. The request should be resent to `origin`."""
+class Try:
+    def __init__(self, address: Address, request: Request, timeout: float, table: AddressTable) -> None:
+        """`timeout` is that of the whole request."""
+        self.address, self.request, self.sent = address, request, time.monotonic()
+        self.term, self.leader = table.term, table.leader  # What the client knew last.
+        self.thread = 0
+        self.is_unreached = False  # It is slow to get the address's first TCP connection.
+        self.is_abandoned = self.is_over = False
+        self._overdue_at = self.sent + request.held + min(timeout / 2, OVERDUE_SECONDS_MAX)
 
-    def __init__(self, origin: str) -> None:
-        super().__init__(origin)
-        self.origin = origin
+    @property
+    def is_overdue(self) -> bool:
+        return self.is_unreached or time.monotonic() > self._overdue_at
+
+    def record_unreached(self) -> None:
+        self.is_unreached = not self.address.is_open
 
 
 class Transport:
-    def __init__(self, credentials: Credentials, addresses: Addresses, identity: Identity) -> None:
+    def __init__(self, credentials: Credentials, endpoints: Endpoints, identity: Identity) -> None:
         self._pid = os.getpid()
-        self.credentials, self._addresses, self._identity = credentials, addresses, identity
-        self._handshakes: dict[str, Handshakes] = {}
-        # Separate pools, so that renewals always have a connection, even without spare file descriptors.
-        self._pools = [Pool(self._handshakes) for _ in range(4)]
-        self.requests, self.renewals, self.polls, self._watching = self._pools
-        self.routes = Routes(addresses, self.probe)
-        self.watch = FailoverWatch(self._poll, self.routes.candidates)
-        # Both limit `requests`. Releases must not queue behind acquires.
+        self.credentials, self.endpoints, self._identity = credentials, endpoints, identity
+        self.pool = Pool()
+        self.random = random.Random()  # The application's own sequence must not change.
+        self.responded_at = math.inf  # Of the first response.
+        # Both limit the short requests. Releases must not queue behind acquires.
         self.permits, self.release_permits = _create_permits(), _create_permits()
+        self.reset_addresses()
 
-    def attempt(
-        self,
-        pool: Pool,
-        origin: str,
-        request: Request,
-        cluster: Cluster,
-        timeout: float,
-        stop: Callable[[], bool] | None,
-    ) -> Reply:
-        """Sends a request to one node, under the failover watch."""
-        attempt, started = Attempt(origin, self.watch.term), time.monotonic()
+    def reset_addresses(self) -> None:
+        self.table = AddressTable(self.endpoints.given)
+        self.configuration_index, self.discover_at = 0, 0.0
+        self._list_members()
 
-        def tick() -> None:
-            if stop is not None and stop():
-                raise Abandoned
-            if attempt.resend_to is not None:
-                self.routes.mark_failed(origin, f"{origin} did not respond", is_silent=True)
-                raise Rerouted(attempt.resend_to)
-            elapsed = time.monotonic() - started
-            if elapsed >= timeout:
-                raise socket.timeout
-            if elapsed >= _SLOW_SECONDS:
-                self.watch.add(attempt)
+    def fall_back(self) -> bool:
+        """Switches the endpoints without a scheme to HTTP, if that is allowed.
 
-        try:
-            reply = self._exchange(pool, origin, request, cluster, tick)
-        finally:
-            self.watch.discard(attempt)
-        # A node that rejects or redirects may be in a term that has no leader yet.
-        if reply.status < 300:
-            self.watch.term = reply.term or self.watch.term
-        return reply
+        They get no token: a cluster without TLS ignores it, and an impostor must not receive it.
+        """
+        endpoints, plain = self.endpoints, self.endpoints.plain
+        if plain is not None and endpoints.given is not plain:
+            endpoints.is_anonymous, endpoints.given = True, plain
+            self.reset_addresses()
+        return plain is not None
 
-    def send(
-        self,
-        pool: Pool,
-        origin: str,
-        request: Request,
-        cluster: Cluster,
-        timeout: float,
-        stop: Callable[[], bool],
-    ) -> Reply:
-        """Like `attempt`, but starts no failover poll."""
-        deadline = time.monotonic() + timeout
+    def exchange(self, attempt: Try, cluster: Cluster | None, timeout: float, on_tick: Tick) -> Reply:
+        """Raises unless a node of this cluster responded, or a gateway redirected."""
+        address, cluster = attempt.address, cluster or self._identity.cluster
 
         def tick() -> None:
-            if stop():
-                raise Abandoned
-            if time.monotonic() >= deadline:
+            on_tick()
+            if time.monotonic() >= attempt.sent + timeout:
                 raise socket.timeout
 
-        return self._exchange(pool, origin, request, cluster, tick)
-
-    def probe(self, origin: str) -> str:
-        """Returns the cluster ID at `origin`, which may be empty. The connection is not kept."""
-        pool = Pool(self._handshakes)
-        pool.close()
         try:
-            return self._get(pool, origin, "/v1/cluster", ATTEMPT_SECONDS, lambda: False).cluster_id
-        except Unusable as error:
-            return error.cluster_id
-
-    def close_silent(self, origin: str, sent: float) -> None:
-        """After a timeout, the idle connections that have not worked since `sent` may be dead too."""
-        for pool in self._pools:
-            pool.close_idle(without_prefix(origin), sent)
-
-    def close(self) -> None:
-        for pool in self._pools:
-            pool.close()
-
-    def _poll(self, origin: str, path: str, timeout: float, stop: Callable[[], bool]) -> tuple[int, Json]:
-        reply = self._get(self._watching, origin, path, timeout, stop)
-        return reply.status, reply.body
-
-    def _get(self, pool: Pool, origin: str, path: str, timeout: float, stop: Callable[[], bool]) -> Reply:
-        """Sends a GET that every node serves itself."""
-        reply = self.send(pool, origin, Request("GET", path, {}), self._identity.cluster, timeout, stop)
-        self.watch.ids[origin] = reply.headers["holdfast-node"]
-        return reply
-
-    def _exchange(self, pool: Pool, origin: str, request: Request, cluster: Cluster, tick: Tick) -> Reply:
-        """Records what the response shows about `origin`. Raises unless a node of this cluster responded."""
-        route, sent = self.routes[origin], time.monotonic()
-        try:
-            base = without_prefix(origin) if route.ignores_prefix else origin
-            reply = self._send(pool, base, request, cluster, tick)
-            if reply.verdict is Verdict.NO_ROUTE:
-                route.ignores_prefix = True
-                reply = self._send(pool, without_prefix(origin), request, cluster, tick)
-            if reply.verdict is Verdict.NOT_NODE:
-                route.ignores_prefix = False  # A gateway may have been reconfigured.
-                raise Unusable(origin, reply)
-            if reply.verdict is Verdict.OTHER_CLUSTER:
-                route.responded_at = -math.inf
-                if origin in self._addresses.given:
-                    self._identity.maybe_survey()
-                raise Unusable(origin, reply)
+            self._await_turn(attempt, self.table.turn_seconds(timeout), tick)
+            reply = self._send_to_node(attempt, cluster, tick)
+            if "holdfast-cluster" in reply.headers:
+                cluster.id, cluster.is_reported = cluster.id or reply.headers["holdfast-cluster"], True
+            self._record_response(attempt, reply)
+            return reply
         except (OSError, ValueError) as error:
             reraise_if_from_handler(error)
             if isinstance(error, socket.timeout):
-                self.close_silent(origin, sent)
-            self.routes.mark_failed(
-                origin, explain_failure(origin, error)[0], isinstance(error, socket.timeout)
-            )
+                self.record_silence(attempt)
+            else:
+                address.record_failure(State.FAILED, time.monotonic(), explain_failure(address.url, error)[0])
             raise
-        if "holdfast-cluster" in reply.headers:
-            cluster.id, cluster.is_reported = cluster.id or reply.headers["holdfast-cluster"], True
-        self.routes.mark_reachable(origin, reply.term)
+        finally:
+            attempt.is_over = True
+            address.short.pop(attempt, None)
+            address.slow.pop(attempt, None)
+
+    def record_silence(self, attempt: Try) -> None:
+        """The idle connections that have not worked since the try was sent may be dead too."""
+        address = attempt.address
+        address.record_failure(State.SILENT, time.monotonic(), f"{address.url} did not respond in time")
+        self.pool.close_idle(without_prefix(address.url), attempt.sent)
+
+    def _await_turn(self, attempt: Try, seconds: float, tick: Tick) -> None:
+        """A client with one caller needs one connection, even if the node is slow."""
+        address, attempt.thread = attempt.address, threading.get_ident()
+        others = list(address.short)
+        if not attempt.request.held:
+            address.short[attempt] = None
+        # A signal handler or finalizer cannot wait for the request that it has interrupted.
+        if len(others) != 1 or address.state is State.SILENT or others[0].thread == attempt.thread:
+            return
+        # Even a quiet cluster holds a keepalive until its next heartbeat.
+        ahead = others[0].request
+        if attempt.request.is_background or (
+            ahead.is_discovery if self.table.is_quiet else ahead.is_background
+        ):
+            while not others[0].is_over and (waited := time.monotonic() - attempt.sent) < seconds:
+                time.sleep(min(0.001 + waited / 2, 0.1))
+                tick()
+
+    def _send_to_node(self, attempt: Try, cluster: Cluster, tick: Tick) -> Reply:
+        address, url = attempt.address, attempt.address.url
+        reply = self._send(without_prefix(url) if address.ignores_prefix else url, attempt, cluster, tick)
+        if reply.verdict is Verdict.NO_ROUTE:
+            address.ignores_prefix = True
+            reply = self._send(without_prefix(url), attempt, cluster, tick)
+        if reply.verdict is Verdict.NOT_NODE:
+            address.ignores_prefix = False  # A gateway may have been reconfigured.
+            raise Unusable(url, reply)
+        if reply.verdict is Verdict.OTHER_CLUSTER:
+            address.is_trusted = url in self.endpoints.given
+            if address.is_trusted:
+                self._identity.maybe_survey()
+            raise Unusable(url, reply)
         return reply
 
-    def _send(self, pool: Pool, base: str, request: Request, cluster: Cluster, tick: Tick) -> Reply:
+    def _record_response(self, attempt: Try, reply: Reply) -> None:
+        address, request, now = attempt.address, attempt.request, time.monotonic()
+        address.is_trusted, address.node = True, reply.headers["holdfast-node"]
+        is_final, is_view = reply.verdict is Verdict.FINAL, bool(reply.body.get("members"))
+        if address.url.startswith("https:"):
+            self.endpoints.plain = None
+        if reply.verdict is not Verdict.RETRYABLE:
+            self.endpoints.has_responded, self.responded_at = True, min(self.responded_at, now)
+        if not request.held:
+            self.table.record_latency(now - attempt.sent, is_final, now)
+        if reply.body.get("reason") == "connections" or (request.is_keepalive and reply.needs_token):
+            address.record_failure(State.FAILED, now)  # Another node may accept it.
+        elif not is_final or (is_view and "leader" not in reply.body):
+            address.record_failure(State.REJECTING, now)
+        elif reply.status >= 400:  # A follower rejects some requests itself, even without a leader.
+            self.table.record_success(address, address.term, "")
+        elif request.method == "GET" or reply.is_proxied:
+            self.table.record_success(address, reply.term, reply.body.get("leader", ""))
+        else:
+            self.table.record_success(address, reply.term, address.node)
+        if is_view:
+            self._adopt_members(reply.body)
+
+    def _adopt_members(self, view: Json) -> None:
+        index = view.get("configuration", {}).get("index", 0)
+        if index >= self.configuration_index:
+            self.configuration_index, self.discover_at = index, time.monotonic() + _DISCOVERY_SECONDS
+            self.endpoints.adopt(view["members"])
+            self._list_members()
+
+    def _list_members(self) -> None:
+        table, members = self.table, self.endpoints.members
+        for url in self.random.sample(list(members), len(members)):  # Spreads the clients over the nodes.
+            table.at(url).node = members[url]
+        for url, each in list(table.all.items()):
+            # A gateway may have redirected to an address that no member advertises.
+            if url not in members and url not in self.endpoints.given and each.state is not State.UP:
+                table.all.pop(url, None)
+
+    def _send(self, base: str, attempt: Try, cluster: Cluster, tick: Tick) -> Reply:
+        request = attempt.request
+
         def send(token: str) -> Reply:
             if os.getpid() != self._pid:  # Unlike threads, greenlets survive a fork.
                 raise HoldfastError("closed", "the request belongs to the parent process")
             tls = self.credentials.tls_for(base)
-            headers = {"accept": "application/json", **request.headers}
-            if token and not self.credentials.is_anonymous:
+            headers = {"accept": "application/json", "holdfast-pass-on": "yes", **request.headers}
+            if token and not self.endpoints.is_anonymous:
                 headers["holdfast-token"] = token
             if cluster.id:
                 headers["holdfast-cluster"] = cluster.id
             try:
-                response = pool.send(base, tls, request._replace(headers=headers), tick)
+                complete = request._replace(headers=headers, on_unreached=attempt.record_unreached)
+                response = self.pool.send(base, tls, complete, tick)
             except ssl.SSLError:
                 self.credentials.expire()
                 if request.is_keepalive:
@@ -182,7 +205,7 @@ class Transport:
                 raise
             return classify(response, self._identity.cluster.id, has_prefix=base.count("/") > 2)
 
-        return self.credentials.authenticate(send, tick if request.is_keepalive else None)
+        return self.credentials.authenticate(send, tick if request.is_background else None)
 
 
 def _create_permits() -> queue.SimpleQueue[None]:

@@ -17,7 +17,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
     def do_POST(self):
         node, status = self.server, 200
         self.body = json.loads(self.rfile.read(int(self.headers["content-length"])) or "{}")
-        if "holdfast-pass-on" in self.headers:
+        if self.path.endswith(":keepalive"):
             node.renewals.append(self.connection)
             status = node.status
         if node.is_silent:
@@ -62,12 +62,22 @@ class MockNode(http.server.ThreadingHTTPServer):
 def mock_cluster(count, token=None):
     mocks = [MockNode() for _ in range(count)]
     nodes = Nodes([each.url for each in mocks], token, None, None)
-    nodes._discover_at = math.inf
+    transport_of(nodes).discover_at = math.inf
     yield nodes, mocks
     nodes.close()
     for each in mocks:
         each.shutdown()
         each.server_close()
+
+
+def transport_of(nodes):
+    return nodes._routing.get().transport
+
+
+def connect_all(nodes):
+    """Does not depend on a quiet moment."""
+    for url in nodes._endpoints.given:
+        nodes._routing.get().discovery.identify(url)
 
 
 def until(condition):
@@ -80,4 +90,6 @@ def until(condition):
 def renew(nodes, times=1, stop=lambda: False):
     for _ in range(times):
         assert SessionNodes(nodes).keep_alive("/v1/s:keepalive", {}, 60, stop, lambda *_: None)[0] == 200
-        until(lambda: not nodes._keepalives.get()._is_growing)
+        until(
+            lambda: not transport_of(nodes).table.ranked(lambda each: each.query and not each.query.is_over)
+        )

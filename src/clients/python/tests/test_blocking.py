@@ -8,7 +8,7 @@ import sys
 import time
 
 import pytest
-from mock_nodes import MockNode, mock_cluster, renew, until
+from mock_nodes import MockNode, mock_cluster, renew, transport_of, until
 
 from holdfast import Holdfast, _credentials, _keepalive, _lookup
 from holdfast._concurrency import run_in_thread
@@ -57,7 +57,7 @@ def test_renews_while_a_file_blocks_and_reads_its_replacement(variable, tmp_path
 
         file.unlink()
         file.write_text("new")
-        until(lambda: renew(nodes) or "new" in nodes._transport.get().credentials._loaded)
+        until(lambda: renew(nodes) or "new" in transport_of(nodes).credentials._loaded)
 
 
 def test_renews_while_name_lookups_block(block, monkeypatch):
@@ -66,9 +66,8 @@ def test_renews_while_name_lookups_block(block, monkeypatch):
         monkeypatch.setitem(_lookup._last_known, ("known.invalid", 1), known)
         monkeypatch.setattr(socket, "getaddrinfo", block)
         monkeypatch.setattr(_keepalive, "hedge_seconds", lambda left: 0.1 if left > 59.95 else 5)
-        addresses = nodes._addresses
-        addresses.given = addresses.known = ["http://new.invalid:1", "http://known.invalid:1"]
-        addresses.current = addresses.given[0]
+        nodes._endpoints.given = ["http://new.invalid:1", "http://known.invalid:1"]
+        nodes._reset()
         finish(lambda: renew(nodes))
 
 
@@ -76,7 +75,7 @@ def test_renews_at_another_node_while_the_token_function_blocks(block, blocked_l
     tokens = ["first"]
     monkeypatch.setattr(_keepalive, "hedge_seconds", lambda _: 0.1)
     with mock_cluster(2, lambda: tokens.pop() if tokens else block()) as (nodes, [rejecting, _]):
-        rejecting.status, nodes._addresses.current = 401, rejecting.url
+        rejecting.status = 401
         finish(lambda: renew(nodes))
 
 
@@ -84,7 +83,7 @@ def test_calls_a_failed_token_function_again_while_the_log_blocks(blocked_log):
     tokens = iter(["first", "not a token", "second"])
     with mock_cluster(1, lambda: next(tokens)) as (nodes, _):
         renew(nodes)
-        supplier = nodes._transport.get().credentials._supplier
+        supplier = transport_of(nodes).credentials._supplier
         finish(lambda: [supplier.refresh("first", 60) for _ in range(2)])
         assert supplier.token == "second"
 
@@ -126,7 +125,7 @@ def test_a_renewal_that_waits_for_the_gil_only_writes_and_reads(tmp_path, monkey
     with mock_cluster(2) as (nodes, [node, _]):
         nodes.request("POST", "/v1/sessions", {})
         until(lambda: node.responses == 1)
-        nodes._discover_at = 0
+        transport_of(nodes).discover_at = 0
         sys.setprofile(profile)
         try:
             renew(nodes)

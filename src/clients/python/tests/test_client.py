@@ -625,7 +625,7 @@ def test_loss_message():
 
 async def test_release_capacity():
     """releases while acquires occupy every worker and permit"""
-    runtime, transport, is_over = h._runtime.get(), h._nodes._transport.get(), threading.Event()
+    runtime, transport, is_over = h._runtime.get(), h._nodes._routing.get().transport, threading.Event()
     async with h.lock(A):
         for _ in range(16):
             transport.permits.get()

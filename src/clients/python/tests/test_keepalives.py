@@ -5,43 +5,43 @@ import math
 import socket
 import ssl
 import threading
-import time
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-from mock_nodes import Handler, mock_cluster, renew, until
+from mock_nodes import Handler, connect_all, mock_cluster, renew, transport_of, until
 
 from holdfast import HoldfastError, _events, _handshakes, _keepalive, _session
 from holdfast._claims import Claim
 from holdfast._http import Pool, Request
 from holdfast._nodes import Nodes
-from holdfast._transport import Abandoned
 
 pytestmark = pytest.mark.pure
 
 
 def test_rotates_through_a_failure_without_a_new_connection():
     with mock_cluster(3) as (nodes, mocks):
+        connect_all(nodes)
         renew(nodes, 4)
         mocks[0].status = 503
         renew(nodes, 4)
         assert [len(set(each.renewals)) for each in mocks] == [1, 1, 1]
-        assert nodes._addresses.current is None
 
 
 def test_learns_of_a_new_leader_from_keepalives():
-    with mock_cluster(3) as (nodes, [old, follower, leader]):
-        nodes._addresses.current, follower.headers = old.url, {"holdfast-term": "2"}
+    with mock_cluster(3) as (nodes, [_, follower, leader]):
+        connect_all(nodes)
+        follower.headers = {"holdfast-term": "2"}
         renew(nodes, 3)
-        assert nodes._addresses.current == follower.url
+        assert transport_of(nodes).table.pick(False, [], []).url == follower.url
         leader.headers = {"holdfast-term": "2", "holdfast-revision": "1"}
         renew(nodes, 3)
-        assert nodes._addresses.current == leader.url
+        assert transport_of(nodes).table.pick(False, [], []).url == leader.url
 
 
 def test_closes_connections_when_the_cluster_asks_for_one_node():
     with mock_cluster(3) as (nodes, mocks):
-        renew(nodes, 2)
+        connect_all(nodes)
+        renew(nodes, 3)
         assert sum(each.count_open() for each in mocks) == 3
         for each in mocks:
             each.size = 1
@@ -91,7 +91,7 @@ def test_closes_idle_connections_after_a_timeout():
 
 
 def test_copies_of_a_keepalive_start_beside_a_stalled_handshake(monkeypatch):
-    monkeypatch.setattr(_handshakes, "stalled_seconds", lambda *_: math.inf)
+    monkeypatch.setattr(_handshakes, "_TURN_SECONDS", math.inf)
     monkeypatch.setattr(_keepalive, "hedge_seconds", lambda _: 0.05)
     monkeypatch.setattr(_keepalive, "next_copy", lambda ages, _: len(ages) if len(ages) < 3 else None)
     stop = threading.Event()
@@ -105,22 +105,15 @@ def test_copies_of_a_keepalive_start_beside_a_stalled_handshake(monkeypatch):
             stack.enter_context(server.accept()[0])
 
 
-def test_replaces_a_stalled_handshake_of_another_pool(monkeypatch):
-    monkeypatch.setattr(_handshakes, "stalled_seconds", lambda *_: 0)
-    queues, tls, deadline = {}, ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT), time.monotonic() + 30
-
-    def tick():
-        if time.monotonic() > deadline:
-            raise Abandoned
-
-    with socket.create_server(("127.0.0.1", 0)) as server, ThreadPoolExecutor() as threads:
+def test_starts_a_handshake_beside_a_stalled_one(monkeypatch):
+    monkeypatch.setattr(_handshakes, "_TURN_SECONDS", 0.2)
+    pool, tls = Pool(), ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    with ThreadPoolExecutor() as threads, socket.create_server(("127.0.0.1", 0)) as server:
+        server.settimeout(30)
         origin = f"https://127.0.0.1:{server.getsockname()[1]}"
-        first = threads.submit(Pool(queues).send, origin, tls, Request("GET", "/", {}), tick)
-        with server.accept()[0]:
-            threads.submit(Pool(queues).send, origin, tls, Request("GET", "/", {}), tick)
-            assert isinstance(first.exception(), socket.timeout)
-        deadline = 0
-    assert queues[origin]._current is None
+        sends = [threads.submit(pool.send, origin, tls, Request("GET", "/", {}), lambda: None) for _ in "ab"]
+        with server.accept()[0], server.accept()[0]:
+            assert not any(each.done() for each in sends)
 
 
 def test_explains_a_lapse(monkeypatch):
@@ -150,6 +143,6 @@ def test_discovery_uses_the_connection_of_keepalives(monkeypatch):
     used = []
     monkeypatch.setattr(Handler, "do_GET", lambda h: (used.append(h.connection), h.do_POST()))
     with mock_cluster(1) as (nodes, [mock]):
-        nodes.keep_alive(nodes.identity.cluster, "/", {}, 60, lambda: False, lambda *_: None)
-        nodes._learn()
+        renew(nodes)
+        connect_all(nodes)
     assert used == mock.renewals

@@ -4,7 +4,7 @@ import contextlib
 import threading
 
 import pytest
-from mock_nodes import MockNode, mock_cluster, until
+from mock_nodes import MockNode, until
 
 from holdfast import Holdfast, LockLost, _session
 
@@ -100,15 +100,3 @@ def test_releases_a_grant_that_an_interrupted_caller_never_received(node):
         with contextlib.suppress(KeyboardInterrupt):
             client.lock("a").acquire()
         until(lambda: ("DELETE", "/v1/claims/s_1", {}) in requests)
-
-
-def test_has_requests_proxied_until_a_later_term():
-    with mock_cluster(1) as (nodes, [node]):
-        redirects = []
-        node.script = lambda each: (
-            "holdfast-pass-on" not in each.headers and (redirects.append(term) or {"status": 307})
-        )
-        for term in "11122":
-            node.headers = {"holdfast-term": term, "location": "invalid"}
-            assert nodes.request("POST", "/v1/claims", {})[0] == 200
-        assert redirects == ["1", "2"]

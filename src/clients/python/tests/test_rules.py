@@ -7,6 +7,7 @@ from pathlib import Path
 import pytest
 
 from holdfast import NotRecorded
+from holdfast._addresses import AddressTable, State
 from holdfast._backoff import (
     DEFAULT_TIMEOUT_SECONDS,
     REDIRECTS_MAX,
@@ -17,14 +18,12 @@ from holdfast._claims import Claim
 from holdfast._classify import classify
 from holdfast._clock import advance
 from holdfast._copies import hedge_seconds, next_copy, retry_seconds
-from holdfast._handshakes import stalled_seconds
 from holdfast._http import Response
 from holdfast._lapse import RenewalHistory
 from holdfast._lease import deadline_of, lease_of
 from holdfast._loss import CLOSED, hold_ended, revoked
 from holdfast._outcomes import has_term_failed, outcome_of
 from holdfast._reports import REPORT_SECONDS, delivery_of, start_job_seconds
-from holdfast._rotation import Rotation, State
 from holdfast._survey import Survey, describe_mismatch
 
 pytestmark = pytest.mark.pure
@@ -93,19 +92,28 @@ def run_limits(_):
     return {"timeoutMs": ms(DEFAULT_TIMEOUT_SECONDS), "redirectsMax": REDIRECTS_MAX}
 
 
-@rule("keepalives/rotation")
-def run_rotation(given):
-    rotation, chosen, closed = Rotation(), [], []
+@rule("addresses/table")
+def run_table(given):
+    table, chosen, closed = AddressTable(given["configured"]), [], []
+    for url in given["configured"] + given.get("discovered", []):
+        table.at(url).node = url[0]
     for step in given["steps"]:
-        if step["do"] == "pick":
-            chosen.append(rotation.pick(given["candidates"], step["started"], step["pending"]))
-        elif step["do"] == "grow":
-            chosen.append(rotation.grow(given["candidates"], step["nowMs"] / 1000))
-        elif step["do"] == "renewed":
-            closed += rotation.record_renewal(step["address"], step["node"], step.get("keepAliveNodes"))
+        action, now = step["do"], step.get("nowMs", 0) / 1000
+        if action in ("call", "keepalive"):
+            tried, pending = ([table.at(url) for url in step.get(key, [])] for key in ("tried", "pending"))
+            chosen.append(table.pick(action == "keepalive", tried, pending))
+        elif action in ("grow", "connect"):
+            table.record_latency(2 if action == "grow" and not step.get("isQuiet") else 0, True, now)
+            may_open = action == "connect" or table.may_grow(table.size, now, 1)
+            chosen.append(table.next_to_open(now, action == "connect", lambda _: True) if may_open else None)
+        elif action == "resize":
+            closed += table.resize(step.get("keepAliveNodes"))
+        elif action == "up":
+            table.at(step["address"]).is_trusted = True
+            table.record_success(table.at(step["address"]), step.get("term", 0), step.get("leader", ""))
         else:
-            rotation.record_failure(step["address"], State[step["do"].upper()], step["nowMs"] / 1000)
-    return {"chosen": chosen, "closed": sorted(closed)}
+            table.at(step["address"]).record_failure(State[action.upper()], now)
+    return {"chosen": [each and each.url for each in chosen], "closed": [each.url for each in closed]}
 
 
 @rule("keepalives/hedge")
@@ -126,11 +134,6 @@ def run_copies(given):
 def run_retry(given):
     pause = retry_seconds(given["pauses"], given.get("hasUntried", False), given.get("retryAfterMs", 0))
     return {"pauseMs": ms(pause)}
-
-
-@rule("keepalives/handshake")
-def run_handshake(given):
-    return {"stalledMs": ms(stalled_seconds(given["replacements"]))}
 
 
 @rule("keepalives/lapse")

@@ -1,13 +1,16 @@
 /**
- * One keepalive, from its first try to its first definitive response. It runs as up to three concurrent copies
- * (`copies.ts`), each of which retries at the address that the rotation picks.
+ * One keepalive, from its first try to its first definitive response. It runs the send loop as up to three concurrent
+ * copies (`copies.ts`).
  */
-import { deriveController, sleep, untilAborted } from "../transport/abort.ts";
-import { needsToken, type TryResult } from "../transport/classify.ts";
+import { deriveController } from "../transport/abort.ts";
+import type { TryFailure, TryResult } from "../transport/classify.ts";
 import { type ApiResponse, problemOf } from "../values/responses.ts";
+import type { Address } from "./address-table.ts";
+import type { Try } from "./addresses.ts";
+import { Call, type Routing } from "./call.ts";
 import { hedgeMs, nextCopy, retryMs } from "./copies.ts";
-import { backgroundMsMax, hasResponse, type KeepAliveRoutes } from "./keepalive-routes.ts";
-import type { ApiRequest } from "./try.ts";
+import { NoResponse } from "./request-failures.ts";
+import { type ApiRequest, overdueMsMax } from "./try.ts";
 
 export interface KeepAliveApiRequest extends ApiRequest {
   readonly leaseLeftMs: number;
@@ -15,131 +18,119 @@ export interface KeepAliveApiRequest extends ApiRequest {
   readonly onFailure: (origin: string, result: string) => void;
 }
 
-interface Copy {
-  readonly controller: AbortController;
-  pending?: { readonly origin: string; readonly sinceMs: number } | undefined;
-}
-
 export class KeepAliveCall {
   /** Undefined if the lease ends first. Rejects with the signal's reason if it is aborted. */
   readonly response: Promise<ApiResponse | undefined>;
-  readonly #routes: KeepAliveRoutes;
-  readonly #request: KeepAliveApiRequest;
-  /** Returns a response if the request must no longer be sent. */
-  readonly #preempt: () => ApiResponse | undefined;
+  readonly routing: Routing;
+  readonly request: KeepAliveApiRequest;
+  readonly copies = new Set<Copy>();
+  readonly tried: Address[] = [];
+  respondedMs = Number.NEGATIVE_INFINITY;
+  isDone = false;
   readonly #endMs: number;
-  readonly #copies = new Set<Copy>();
-  readonly #started: string[] = [];
-  #respondedMs = Number.NEGATIVE_INFINITY;
-  #isDone = false;
   #cancelTimer = (): void => undefined;
   #resolve: (response: ApiResponse | undefined | Promise<never>) => void = () => undefined;
 
-  constructor(routes: KeepAliveRoutes, request: KeepAliveApiRequest, preempt: () => ApiResponse | undefined) {
-    this.#routes = routes;
-    this.#request = request;
-    this.#preempt = preempt;
-    this.#endMs = routes.nowMs() + request.leaseLeftMs;
+  constructor(routing: Routing, request: KeepAliveApiRequest) {
+    this.routing = routing;
+    this.request = request;
+    this.#endMs = routing.addresses.nowMs() + request.leaseLeftMs;
     this.response = new Promise((resolve) => (this.#resolve = resolve));
     this.#hedge();
   }
 
-  get #leftMs(): number {
-    return this.#endMs - this.#routes.nowMs();
-  }
-
   #hedge(): void {
-    const routes = this.#routes;
-    const [nowMs, leftMs, copies] = [routes.nowMs(), this.#leftMs, [...this.#copies]];
+    const { addresses } = this.routing;
+    const [nowMs, copies] = [addresses.nowMs(), [...this.copies]];
+    const leftMs = this.#endMs - nowMs;
     const pauseMs = hedgeMs(leftMs);
-    const pendingMs = copies.map(({ pending }) => nowMs - (pending?.sinceMs ?? nowMs));
+    const pendingMs = copies.map(({ pending }) => nowMs - (pending?.sentMs ?? nowMs));
     for (const { pending } of copies) {
-      if (pending === undefined || nowMs - pending.sinceMs < 0.9 * pauseMs) continue;
-      routes.recordOverdue(pending.origin, 0.9 * pauseMs);
-      this.#request.onFailure(pending.origin, "no response");
+      if (pending === undefined || nowMs - pending.sentMs < 0.9 * pauseMs) continue;
+      pending.address.recordFailure("silent", nowMs);
+      addresses.host.discardSilent?.(addresses.baseOf(pending.address), 0.9 * pauseMs);
+      this.request.onFailure(pending.address.url, "no response");
     }
-    if (copies.length > 0) routes.recheckOthers();
-    const next = nextCopy(pendingMs, nowMs - this.#respondedMs);
+    const next = nextCopy(pendingMs, nowMs - this.respondedMs);
     if (next.action === "replace") this.#abort(copies[next.copy]);
-    if (next.action !== "wait") void this.#startCopy();
+    if (next.action !== "wait" && leftMs > 0) void this.#startCopy(leftMs);
     const then = (): void => (pauseMs < leftMs ? this.#hedge() : this.#finish(undefined));
-    this.#cancelTimer = routes.host.after(Math.max(0, Math.min(pauseMs, leftMs)), then, true);
+    this.#cancelTimer = addresses.host.after(Math.max(0, Math.min(pauseMs, leftMs)), then, true);
   }
 
-  async #startCopy(): Promise<void> {
-    const { controller, release } = deriveController(this.#request.signal);
-    const copy: Copy = { controller };
-    this.#copies.add(copy);
+  async #startCopy(leftMs: number): Promise<void> {
+    const { controller, release } = deriveController(this.request.signal);
+    const copy = new Copy(this, controller, leftMs);
+    this.copies.add(copy);
     try {
-      const response = await this.#retry(copy);
-      this.#copies.delete(copy);
+      const response = await copy.run();
+      this.copies.delete(copy);
       this.#finish(response);
+      if (response.status === 200 && copy.latest !== undefined)
+        this.routing.discovery.maintain({ ...copy.latest, request: this.request }, response);
     } catch (error) {
       // A replaced copy is no longer in the set.
-      if (this.#copies.delete(copy) && !this.#isDone) this.#finish(Promise.reject(error));
+      if (this.copies.delete(copy) && !this.isDone && !(error instanceof NoResponse))
+        this.#finish(Promise.reject(error));
     } finally {
       release();
     }
   }
 
-  async #retry(copy: Copy): Promise<ApiResponse | undefined> {
-    const { host } = this.#routes;
-    const { token } = host;
-    const { signal } = copy.controller;
-    /** The token is refreshed once for a node's 401, and once for a proxy's. */
-    const refreshedFor = new Set<TryResult["kind"]>();
-    for (let pauses = 0; !this.#isDone && this.#leftMs > 0; ) {
-      signal.throwIfAborted();
-      const preempted = this.#preempt();
-      if (preempted !== undefined) return preempted;
-      const sentToken = typeof token === "object" ? token.current : undefined;
-      const result = await this.#try(copy);
-      if (this.#isDone) break;
-      if (needsToken(result) && typeof token === "object" && !refreshedFor.has(result.kind)) {
-        refreshedFor.add(result.kind);
-        if (token.current === sentToken) await untilAborted(token.refresh(this.#leftMs), signal);
-        if (token.current !== sentToken) continue;
-      }
-      if (result.kind === "response") return result.response;
-      const hasUntried = this.#routes.candidates.some((origin) => !this.#started.includes(origin));
-      const retryAfterMs = result.kind === "failure" ? result.failure.retryAfterMs : undefined;
-      const pauseMs = retryMs({ pauses, hasUntried, retryAfterMs });
-      if (pauseMs > 0) pauses++;
-      await sleep(pauseMs, signal, host);
-    }
-    return undefined;
-  }
-
-  async #try(copy: Copy): Promise<TryResult> {
-    const routes = this.#routes;
-    const pending = [...this.#copies].flatMap((each) => each.pending?.origin ?? []);
-    const origin = routes.pick({ started: this.#started, pending });
-    this.#started.push(origin);
-    copy.pending = { origin, sinceMs: routes.nowMs() };
-    const result = await routes.send(
-      origin,
-      { ...this.#request, signal: copy.controller.signal },
-      this.#leftMs,
-    );
-    copy.pending = undefined;
-    if (hasResponse(result)) this.#respondedMs = routes.nowMs();
-    const failure = describeFailure(result);
-    if (failure !== undefined && !this.#isDone) this.#request.onFailure(origin, failure);
-    return result;
-  }
-
+  /** A try that has lost may finish, because aborting it would close its connection. */
   #finish(response: ApiResponse | undefined | Promise<never>): void {
-    if (this.#isDone) return;
-    this.#isDone = true;
+    if (this.isDone) return;
+    this.isDone = true;
     this.#cancelTimer();
     this.#resolve(response);
-    for (const copy of this.#copies)
+    for (const copy of this.copies)
       if (copy.pending === undefined) this.#abort(copy);
-      else this.#routes.host.after(backgroundMsMax, () => this.#abort(copy), true);
+      else this.routing.addresses.host.after(overdueMsMax, () => this.#abort(copy), true);
   }
 
   #abort(copy: Copy | undefined): void {
-    if (copy !== undefined && this.#copies.delete(copy)) copy.controller.abort();
+    if (copy !== undefined && this.copies.delete(copy)) copy.controller.abort();
+  }
+}
+
+class Copy extends Call {
+  readonly controller: AbortController;
+  pending: Try | undefined;
+  readonly #call: KeepAliveCall;
+  #pauses = 0;
+
+  constructor(call: KeepAliveCall, controller: AbortController, leftMs: number) {
+    super(call.routing, { ...call.request, signal: controller.signal, timeoutMs: leftMs, perTryMs: leftMs });
+    this.controller = controller;
+    this.tried = call.tried;
+    this.#call = call;
+  }
+
+  protected override pick(): Address {
+    return super.pick([...this.#call.copies].flatMap((each) => each.pending?.address ?? []));
+  }
+
+  protected override async send(attempt: Try): Promise<TryResult> {
+    const call = this.#call;
+    this.pending = attempt;
+    const result = await call.routing.addresses.send(attempt);
+    this.pending = undefined;
+    if (call.isDone) this.controller.abort();
+    this.controller.signal.throwIfAborted();
+    if (result.kind !== "failure" || result.failure.kind === "responded")
+      call.respondedMs = call.routing.addresses.nowMs();
+    const failure = describeFailure(result);
+    if (failure !== undefined) call.request.onFailure(attempt.address.url, failure);
+    return result;
+  }
+
+  protected override pauseMsAfter({ retryAfterMs }: TryFailure): number {
+    const hasUntried = this.#call.routing.addresses.table
+      .candidates(true)
+      .some((each) => !this.tried.includes(each));
+    const pauseMs = retryMs({ pauses: this.#pauses, hasUntried, retryAfterMs });
+    if (pauseMs > 0) this.#pauses++;
+    return pauseMs;
   }
 }
 

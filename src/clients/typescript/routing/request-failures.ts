@@ -60,21 +60,17 @@ export class RequestFailures {
   readonly #last: Partial<Record<"response" | "unreachedLeader" | "permanent" | "complete", TryFailure>> = {};
 
   /**
-   * Records a failure. `isCutShort` is true if the try had a shorter timeout than usual. `isFallingBack`
-   * is true if the endpoint's turn continues with proxying. `hasResponded` is true if any node has ever responded to this client.
+   * Records a failure. `isCutShort` is true if the try had a shorter timeout than usual.
+   * `hasResponded` is true if any node has ever responded to this client.
    */
   add(
     origin: string,
     failure: TryFailure,
-    {
-      isCutShort,
-      isFallingBack,
-      hasResponded,
-    }: Readonly<Record<"isCutShort" | "isFallingBack" | "hasResponded", boolean>>,
+    { isCutShort, hasResponded }: Readonly<Record<"isCutShort" | "hasResponded", boolean>>,
   ): void {
     const { kind } = failure;
     const last = this.#last;
-    if (!isFallingBack) this.count++;
+    this.count++;
     this.#isInDoubt ||= mayHaveHappened(failure, hasResponded);
     if (failure.via !== undefined) last.unreachedLeader = failure;
     // Keep a member's response in preference to one from a node that is still waiting to join, because that

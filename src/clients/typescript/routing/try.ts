@@ -1,8 +1,8 @@
-/** Sends a request once, to one node. Redirects and retries are handled in `requests.ts`. */
+/** Sends a request once, to one node. Redirects and retries are handled in `call.ts`. */
 import { clusterHeader, passOnHeader, urgentHeader } from "../../../api/frames.ts";
 import { classify, failureFromError, type TryResult } from "../transport/classify.ts";
 import type { ClientHost } from "../transport/host.ts";
-import type { ClientHttpRequest, Ending, HttpFailure } from "../transport/http-types.ts";
+import { type ClientHttpRequest, type Ending, type HttpFailure, slowMs } from "../transport/http-types.ts";
 import type { ApiResponse } from "../values/responses.ts";
 
 export interface ApiRequest {
@@ -32,6 +32,10 @@ export interface ApiRequest {
   readonly signal?: AbortSignal | undefined;
   /** True if the request must be served by the addressed node rather than by the leader. */
   readonly isDirect?: boolean;
+  /** True for a request for the cluster's members that the client sends on its own. */
+  readonly isDiscovery?: boolean;
+  /** True if no caller waits for the request, so it must not keep the process alive. */
+  readonly isIdle?: boolean;
   /** True if the connection must not be reused, so that a TCP load balancer picks a backend again. */
   readonly closesConnection?: boolean;
   /** True for an operator's lookup before a revoke or kill, which an overloaded node still serves. */
@@ -47,24 +51,22 @@ export interface ApiRequest {
 
 export type SendRequest = (request: ApiRequest) => Promise<ApiResponse>;
 
-/** A try that takes longer than this counts as slow, and the client starts checking for a failover. */
-const slowMs = 250;
+/** How long a node that hangs can delay a new client. With 2 s, the clients of a slow cluster keep each other out. */
+export const overdueMsMax = 5_000;
 
-export interface TryLimits {
+/** One try's limits and progress. */
+export interface TryState {
   readonly timeoutMs: number;
-  /** Whether to ask a follower to proxy the request to the leader. Default: false. */
-  readonly passOn?: boolean | undefined;
-  /** Called if a node queued the request but the try ended before the claim was granted or denied. */
-  readonly onQueued?: (() => void) | undefined;
   /** The cluster that must respond. Its ID may become known or change during the try. Default: any. */
   readonly cluster?: { readonly id: string | undefined };
-  /** Like `slow`, but called when the try starts. */
-  readonly started?: ((giveUp: () => void) => () => void) | undefined;
-  /**
-   * Called when the try becomes slow. `giveUp` aborts the try. Returns a cleanup function, which is
-   * called when the try ends.
-   */
-  readonly slow?: ((giveUp: () => void) => () => void) | undefined;
+  /** Called when the try becomes slow. Returns a function that is called when the try ends. */
+  slow?: () => () => void;
+  /** Set by `tryNode`. Ends the try like a timeout. */
+  giveUp?: () => void;
+  /** True once a node has queued the claim. */
+  isQueued?: boolean;
+  /** Called if the TCP connection is slow to open. */
+  unreached?: () => void;
 }
 
 /** Sends the request to one node. Throws the abort reason if `request.signal` is aborted. */
@@ -72,33 +74,34 @@ export async function tryNode(
   host: ClientHost,
   origin: string,
   request: ApiRequest,
-  { timeoutMs, onQueued, slow, started, cluster, passOn = false }: TryLimits,
+  state: TryState,
 ): Promise<TryResult> {
-  const { signal, pollMs, body, leaseLeftMs } = request;
+  const { signal, pollMs, body, leaseLeftMs, isIdle } = request;
+  const { timeoutMs, cluster, unreached } = state;
   const ending: Ending = {};
   const abort = (): void => ending.end?.();
   let isLate = false;
-  let isQueued = false;
   let hasEnded = false;
   const giveUp = (): void => {
     if (hasEnded) return;
     isLate = true;
     abort();
   };
+  state.giveUp = giveUp;
   // Start the timeout timer only after the try has become slow, because most tries finish sooner.
   const slowAfterMs = Math.min(timeoutMs, slowMs);
   let isSlow = false;
   let stopWatching: (() => void) | undefined;
-  let cancelTimer = host.after(slowAfterMs, () => {
-    if (!isQueued && slowAfterMs === timeoutMs) return giveUp();
+  const becomeSlow = (): void => {
+    if (!state.isQueued && slowAfterMs === timeoutMs) return giveUp();
     isSlow = true;
-    if (!isQueued) cancelTimer = host.after(timeoutMs - slowAfterMs, giveUp);
-    stopWatching = slow?.(giveUp);
-  });
-  const ended = started?.(giveUp);
+    if (!state.isQueued) cancelTimer = host.after(timeoutMs - slowAfterMs, giveUp, isIdle);
+    stopWatching = state.slow?.();
+  };
+  let cancelTimer = host.after(slowAfterMs, becomeSlow, isIdle);
   const queued = (): void => {
     if (isSlow) cancelTimer();
-    isQueued = true;
+    state.isQueued = true;
     request.queued?.();
   };
   const httpRequest: ClientHttpRequest = {
@@ -107,41 +110,37 @@ export async function tryNode(
     ending,
     isDirect: request.isDirect,
     leaseLeftMs,
-    headers: headersOf(request, passOn, cluster?.id),
+    isIdle,
+    unreached,
+    headers: headersOf(request, cluster?.id),
     body: body === undefined ? undefined : JSON.stringify(body),
     queued: pollMs === undefined ? undefined : queued,
   };
   signal?.addEventListener("abort", abort, { once: true });
   try {
     const received = await host.exchange(origin + request.path, httpRequest);
-    const result = classify(origin, received, cluster?.id);
-    if (isQueued && result.kind !== "response") onQueued?.();
-    return result;
+    return classify(origin, received, cluster?.id);
   } catch (error) {
     signal?.throwIfAborted();
     // The idle connections may be dead too, and trying them one by one would take a timeout each.
     if (isLate) host.discardSilent?.(origin, timeoutMs);
-    if (isQueued) onQueued?.();
     return { kind: "failure", failure: failureFromError(origin, error as HttpFailure, isLate) };
   } finally {
     hasEnded = true;
     cancelTimer();
     stopWatching?.();
-    ended?.();
     signal?.removeEventListener("abort", abort);
   }
 }
 
 function headersOf(
   { body, sessionId, isUrgent, closesConnection }: ApiRequest,
-  passOn: boolean,
   clusterId: string | undefined,
 ): Record<string, string> {
-  const headers: Record<string, string> = { accept: "application/json" };
+  const headers: Record<string, string> = { accept: "application/json", [passOnHeader]: "yes" };
   if (body !== undefined) headers["content-type"] = "application/json";
   if (sessionId !== undefined) headers["holdfast-session"] = sessionId;
   if (clusterId !== undefined) headers[clusterHeader] = clusterId;
-  if (passOn) headers[passOnHeader] = "yes";
   if (closesConnection === true) headers["connection"] = "close";
   if (isUrgent === true) headers[urgentHeader] = "yes";
   return headers;

@@ -83,7 +83,7 @@ function requestsTo({ clock, createHost, known }: ThreadState, task: RenewalTask
       learnEveryMs,
       host,
     });
-    requests.adopt(task.endpoints);
+    requests.adopt(task.endpoints, task.origin);
     return requests;
   };
   if (hasSupplier) return create(createTokenSource(() => requestToken(port), trust.token, clock.host));
@@ -165,7 +165,6 @@ function renew(thread: ThreadState, task: RenewalTask): void {
     ended.abort();
   });
   reports.add(report);
-  void requests.learnMembers().then(report);
   let reported: Lease | undefined;
   const reportIfChanged = (lease: Lease): void => {
     const fields = ["phase", "renewedAtMs", "tries", "stall"] as const;

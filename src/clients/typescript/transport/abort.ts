@@ -35,6 +35,18 @@ export function sleep(ms: number, signal?: AbortSignal, host: ClientHost = machi
   });
 }
 
+/** Waits until `work` has settled, or for at most `ms`. Rejects only if the signal is aborted. */
+export function within(
+  ms: number,
+  work: Promise<unknown>,
+  host: ClientHost,
+  signal?: AbortSignal,
+): Promise<unknown> {
+  let cancelTimer = (): void => undefined;
+  const timeout = new Promise<void>((resolve) => (cancelTimer = host.after(ms, resolve)));
+  return untilAborted(Promise.race([work.catch(() => undefined), timeout]), signal).finally(cancelTimer);
+}
+
 /**
  * A timer that `wake` can end early. It does not keep the process alive. Supports only one sleeping caller at
  * a time.

@@ -53,6 +53,8 @@ export interface TryFailure {
    * Such a node knows nothing about the cluster.
    */
   readonly isOutside?: boolean;
+  /** For `overloaded`, the limit that the node has reached. */
+  readonly reason?: unknown;
   /** True if the endpoint responded to a TLS handshake with something else. */
   readonly lacksTls?: boolean;
   /** True if every retry at this endpoint would fail the same way. */
@@ -101,6 +103,7 @@ export function classify(origin: string, received: ClientHttpResponse, expectedI
       code: typeof code === "string" ? code : undefined,
       ...(typeof retryAfterMs === "number" && { retryAfterMs }),
       isOutside: reason === "not-started",
+      reason,
       isPermanent: code === "tls-required",
     });
   if (body === undefined) {

@@ -1,30 +1,21 @@
 /**
  * Allows one TLS handshake at a time with a node, because a slow node only gets slower from more of them.
- * A waiting request replaces a stalled handshake. Keepalives bypass the limit: one address can be a load balancer
- * with a dead backend.
+ * Keepalives bypass the limit: one address can be a load balancer with a dead backend.
  */
-import { monotonicMs } from "./host-clock.ts";
 import { clearTimeout, setTimeout } from "./timers.ts";
 
 export interface Handshake {
   /** True if an idle HTTP connection would do instead. */
   readonly canReuse: boolean;
   start(): void;
-  /** Closes the connection, because its handshake has stalled. */
-  abort(): void;
 }
 
-/** Returns the age at which a waiting request replaces a handshake. See test/conformance/rules/keepalives.json. */
-export function handshakeStalledMs(replacements: number): number {
-  return 3_000 * 2 ** Math.min(replacements, 4);
-}
+/** How long a handshake delays the next one. */
+const turnMs = 3_000;
 
 export class Handshakes {
   readonly #waiting = new Set<Handshake>();
   #current: Handshake | undefined;
-  #sinceMs = 0;
-  /** The number of handshakes in a row that were replaced. */
-  #replacements = 0;
   #timer: NodeJS.Timeout | undefined;
 
   /** Starts the handshake now or later. It must be removed once it has completed, failed or been abandoned. */
@@ -50,21 +41,14 @@ export class Handshakes {
   }
 
   #advance(): void {
+    if (this.#current !== undefined) return;
     clearTimeout(this.#timer);
-    const [current, [next]] = [this.#current, this.#waiting];
+    const [next] = this.#waiting;
     if (next === undefined) return;
-    const waitMs = this.#sinceMs + handshakeStalledMs(this.#replacements) - monotonicMs();
-    if (current !== undefined && waitMs > 0) {
-      this.#timer = setTimeout(() => this.#advance(), waitMs);
-      return;
-    }
     this.#waiting.delete(next);
     this.#current = next;
-    this.#sinceMs = monotonicMs();
-    this.#replacements = current === undefined ? 0 : this.#replacements + 1;
-    current?.abort();
+    this.#timer = setTimeout(() => this.remove(next), turnMs).unref();
     next.start();
-    this.#advance();
   }
 }
 

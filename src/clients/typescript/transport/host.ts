@@ -24,7 +24,7 @@ export interface ClientHost {
    * an HttpFailure if there is no response.
    */
   exchange(url: string, request: ClientHttpRequest): Promise<ClientHttpResponse>;
-  /** Returns the order in which a long-lived client tries the endpoints. Default: the given order. */
+  /** Returns the order in which a client tries the endpoints. Default: the given order. */
   inOrder?(endpoints: readonly string[]): readonly string[];
   /** Returns hex-encoded random bytes for IDs. Default: the system's secure generator. */
   randomHex?(bytes: number): string;
@@ -37,8 +37,8 @@ export interface ClientHost {
   holdsRequests?(): boolean;
   /** After a timeout, stops using a node's connections that are idle or have been silent for `silentMs`. */
   discardSilent?(origin: string, silentMs: number): void;
-  /** Closes the connections that keepalives have left open to a node. */
-  closeKeepAlives?(origin: string): void;
+  /** Closes the connections to a node that are not in use. */
+  closeIdle?(origin: string): void;
   /** Starts the renewal thread. Default: a worker that all of the process's clients share. */
   readonly startThread?: (onExit: () => void) => HostThread;
   /** Closes any connections that the host keeps open. */
@@ -110,8 +110,18 @@ export const machineHost: ClientHost = {
   },
   exchange,
   discardSilent: (origin) => closeIdle(origin),
-  closeKeepAlives: closeIdle,
+  closeIdle,
+  inOrder: shuffled,
 };
+
+/**
+ * Shuffles the endpoints. Otherwise all clients would connect to the first node, and would all fail over to
+ * the second node together.
+ */
+function shuffled<T>(items: readonly T[]): readonly T[] {
+  const keyed = items.map((item) => ({ item, key: Math.random() }));
+  return keyed.sort((a, b) => a.key - b.key).map(({ item }) => item);
+}
 
 /** Returns a `ClientHost` backed by the real machine, configured with a CA and a token. */
 export function hostTrusting({ ca, token }: Pick<ClientHost, "ca" | "token">): ClientHost {
@@ -122,7 +132,7 @@ export function hostTrusting({ ca, token }: Pick<ClientHost, "ca" | "token">): C
     ca,
     token,
     discardSilent: close,
-    closeKeepAlives: close,
+    closeIdle: close,
     exchange: (url, request) => exchange(url, { ...request, ca, token }),
   };
 }

@@ -3,7 +3,14 @@
  * against them. An application may not have the Node.js type definitions installed.
  */
 
+/** Separates prompt responses and TCP connections from slow ones. */
+export const slowMs = 250;
+
 export interface ClientHttpRequest {
+  /** If true, waiting for the response does not keep the process alive. */
+  readonly isIdle?: boolean | undefined;
+  /** Called if there is no TCP connection after `slowMs`. */
+  readonly unreached?: (() => void) | undefined;
   /** The part of the URL before the API path: an origin, and possibly a prefix. Default: the URL's origin. */
   readonly base?: string;
   /** If true, no token is sent. */
@@ -15,7 +22,7 @@ export interface ClientHttpRequest {
   readonly headers?: Readonly<Record<string, string>>;
   readonly body?: string | undefined;
   /**
-   * True if the addressed node must serve the request itself, so the connection to the leader is not used.
+   * True if the addressed node must serve the request itself, so no WebSocket is used.
    */
   readonly isDirect?: boolean | undefined;
   /** The transport sets `ending.end` to a function that aborts the request. */

@@ -4,6 +4,7 @@
  * with 0.03 s for this module.
  */
 import type { ClientRequest, IncomingMessage } from "node:http";
+import type { Socket } from "node:net";
 import {
   caFor,
   recordTokenResult,
@@ -13,8 +14,9 @@ import {
   tokenFor,
 } from "./credentials.ts";
 import type { Handshake } from "./handshakes.ts";
-import type { ClientHttpRequest, ClientHttpResponse, HttpFailure } from "./http-types.ts";
+import { type ClientHttpRequest, type ClientHttpResponse, type HttpFailure, slowMs } from "./http-types.ts";
 import { closeIdleConnections, idleConnections, plainPool, securedPool } from "./pools.ts";
+import { setImmediate, setTimeout } from "./timers.ts";
 
 /** Aborting `signal` aborts the request and closes its connection. */
 type OpenOptions = Omit<ClientHttpRequest, "ending"> & {
@@ -40,6 +42,8 @@ export async function open(
     token: given,
     isAnonymous,
     leaseLeftMs,
+    isIdle,
+    unreached,
   }: OpenOptions = {},
 ): Promise<IncomingMessage> {
   const isSecure = url.startsWith("https:");
@@ -75,9 +79,12 @@ export async function open(
       } catch (error) {
         return fail(error as Error);
       }
-      outgoing.once("socket", (socket) =>
-        socket.connecting ? socket.once(isSecure ? "secureConnect" : "connect", connected) : connected(),
-      );
+      outgoing.once("socket", (socket) => {
+        if (isIdle === true) socket.unref();
+        if (!socket.connecting) return connected();
+        socket.once(isSecure ? "secureConnect" : "connect", connected);
+        if (unreached !== undefined) watchConnect(socket, unreached);
+      });
       outgoing.once("response", (message) => {
         hasResponse = true;
         connected();
@@ -91,16 +98,17 @@ export async function open(
       outgoing.on("error", fail);
       outgoing.end(body);
     };
-    const handshake: Handshake = {
-      canReuse: true,
-      start,
-      abort: () => fail(new Error("connection timed out")),
-    };
+    const handshake: Handshake = { canReuse: true, start };
     signal?.addEventListener("abort", abort, { once: true });
     if (pool.handshakes === undefined || leaseLeftMs !== undefined || idleConnections(pool).length > 0)
       start();
     else pool.handshakes.add(handshake);
   });
+}
+
+/** Calls `unreached` if the TCP connection is slow to open. After a stall, its completion is processed first. */
+export function watchConnect(socket: Socket, unreached: () => void): void {
+  setTimeout(() => setImmediate(() => socket.connecting && unreached()), slowMs).unref();
 }
 
 /** Closes the idle connections to a node. */

@@ -8,14 +8,14 @@ import { caFor, recordTokenResult, reloadCa, reloadToken, tokenFor } from "./cre
 import { handshakesWith } from "./handshakes.ts";
 import type { ClientHost } from "./host.ts";
 import { monotonicMs } from "./host-clock.ts";
-import { readResponse } from "./http.ts";
+import { readResponse, watchConnect } from "./http.ts";
 import type { ClientHttpRequest, ClientHttpResponse, HttpFailure } from "./http-types.ts";
 import { lookup } from "./lookup.ts";
 import { clearInterval, clearTimeout, setImmediate, setInterval, setTimeout } from "./timers.ts";
 import { isUnverified } from "./token-fallback.ts";
 
-/** If the handshake takes longer than this, a proxy is probably blocking WebSockets. */
-const handshakeMsMax = 3_000;
+/** If the upgrade takes longer than this, a proxy is probably blocking WebSockets. */
+const upgradeMsMax = 3_000;
 /** Must exceed the longest time that a node holds an HTTP request open. */
 const queuedMsMax = 30_000;
 /**
@@ -39,8 +39,6 @@ interface PendingRequest {
 }
 
 interface ConnectionParts {
-  /** Whether to ask a follower to proxy this connection to the leader. */
-  readonly passOn: boolean;
   readonly clusterId: string | undefined;
   readonly isAnonymous: boolean;
   readonly isKeepAlive: boolean;
@@ -52,7 +50,7 @@ interface ConnectionParts {
 }
 
 export class Connection {
-  /** True from an overdue response until the next message. New keepalives avoid such a connection. */
+  /** True from an overdue response until the next message. New requests avoid such a connection. */
   isSuspect = false;
   isDraining = false;
   readonly origin: string;
@@ -64,6 +62,8 @@ export class Connection {
   #unsent: (readonly [number, string])[] = [];
   #isFlushDue = false;
   #count = 0;
+  /** The number of pending requests that keep the process alive. */
+  #awaited = 0;
   #webSocket: WebSocket | undefined;
   #socket: Socket | undefined;
   /** True once the TCP connection has been established. */
@@ -78,7 +78,7 @@ export class Connection {
   #beatAtMs = 0;
   #isSilent = false;
   /** When the node last sent anything. */
-  #receivedAtMs = 0;
+  #receivedAtMs = monotonicMs();
   /** The ID of the node that accepted the handshake. Empty if it is not reported. */
   #node = "";
   #endHandshake = (): void => undefined;
@@ -93,10 +93,8 @@ export class Connection {
     this.#beatMs = beatMs;
     this.#trust = trust;
     this.#parts = parts;
-    this.#connect().catch(() => {
-      // The `ws` module may be missing from a bundle.
-      this.#overHttp(this.#end());
-    });
+    // HTTP reports an unusable CA or token.
+    this.#connect().catch(() => this.#overHttp(this.#end()));
   }
 
   /** Sends a request, like `ClientHost.exchange`. */
@@ -104,7 +102,7 @@ export class Connection {
     return new Promise((resolve, reject) => {
       const n = ++this.#count;
       if (request.ending !== undefined) request.ending.end = () => this.#abort(n);
-      if (this.#pending.size === 0) this.#socket?.ref();
+      if (request.isIdle !== true && this.#awaited++ === 0) this.#socket?.ref();
       this.#pending.set(n, { path, request, resolve, reject });
       this.#unsent.push([n, frameOf(n, path, request)]);
       if (this.#isOpen) this.#flushSoon();
@@ -122,7 +120,7 @@ export class Connection {
   }
 
   suspectIfSilent(silentMs: number): void {
-    if (this.#isOpen && monotonicMs() - this.#receivedAtMs >= silentMs) this.isSuspect = true;
+    if (monotonicMs() - this.#receivedAtMs >= silentMs) this.isSuspect = true;
   }
 
   /** Closes the connection once it has no pending request. */
@@ -136,13 +134,9 @@ export class Connection {
     return clusterId === undefined || clusterId === (this.#clusterId ?? this.#parts.clusterId ?? clusterId);
   }
 
-  /**
-   * Returns true if the request had no effect, and could succeed on a new connection: with the current token,
-   * or with a follower that is asked to proxy.
-   */
-  async hasOutdatedHandshake({ headers }: ClientHttpRequest, response: ClientHttpResponse): Promise<boolean> {
+  /** Returns true if the request had no effect, and could succeed on a new connection with the current token. */
+  async hasOutdatedToken(response: ClientHttpResponse): Promise<boolean> {
     const result = classify(this.origin, response);
-    if (result.kind === "redirect") return !this.#parts.passOn && headers?.[passOnHeader] !== undefined;
     const isRejected = result.kind === "response" ? needsToken(result) : isUnverified(response);
     if (isRejected) await reloadToken(this.#trust.token);
     return isRejected && this.#hasOldToken();
@@ -188,7 +182,10 @@ export class Connection {
   }
 
   async #connect(): Promise<void> {
-    const { WebSocket: Client } = await import("ws");
+    const { WebSocket: Client } = await import("ws").catch((error: Error) => {
+      process.emitWarning(`Holdfast cannot load its WebSocket module, and uses HTTP: ${error.message}`);
+      throw error;
+    });
     await Promise.all([reloadCa(this.#trust.ca), reloadToken(this.#trust.token)]);
     if (this.#hasEnded) return;
     const url = `${this.origin.replace(/^http/, "ws")}/v1/connect`;
@@ -202,16 +199,18 @@ export class Connection {
       ...(ca === undefined ? undefined : { ca }),
       headers: {
         ...(token !== undefined && !this.#parts.isAnonymous && { "holdfast-token": token }),
-        ...(this.#parts.passOn && { [passOnHeader]: "yes" }),
+        [passOnHeader]: "yes",
         ...(this.#parts.clusterId !== undefined && { [clusterHeader]: this.#parts.clusterId }),
       },
       perMessageDeflate: false,
-      handshakeTimeout: handshakeMsMax,
       lookup,
       finishRequest: (request: ClientRequest) => {
         request.once("socket", (socket) => {
           socket.once("connect", () => (this.#isReached = true));
-          socket.once("secureConnect", this.#endHandshake);
+          socket.once(isSecure ? "secureConnect" : "connect", () => this.#awaitUpgrade());
+          watchConnect(socket, () => {
+            for (const each of this.#pending.values()) each.request.unreached?.();
+          });
         });
         request.end();
       },
@@ -231,24 +230,28 @@ export class Connection {
       (_request, response: IncomingMessage) => void this.#handleUpgradeResponse(response),
     );
     webSocket.on("error", (error: NodeJS.ErrnoException) => {
-      const isLate = !this.#isOpen && error.message.includes("handshake");
       // An intermediary is blocking WebSockets.
-      const isBlocked = this.#isReached && !this.#isOpen && (isLate || error.code === "ECONNRESET");
-      if (isBlocked && !this.#hasEnded) return this.#overHttp(this.#end(), isLate ? "late" : "reset");
-      const text = isLate ? "connection timed out" : error.message || (error.code ?? "");
-      this.#fail(failure(text, this.#isOpen, error.code));
+      const isBlocked = this.#isReached && !this.#isOpen && error.code === "ECONNRESET";
+      if (isBlocked && !this.#hasEnded) return this.#overHttp(this.#end(), "reset");
+      this.#fail(failure(error.message || (error.code ?? ""), this.#isOpen, error.code));
     });
     webSocket.on("close", (code: number, reason: Buffer) => this.#closed(code, reason.toString()));
+  }
+
+  #awaitUpgrade(): void {
+    this.#endHandshake();
+    const fallBack = (): void => {
+      if (this.#isOpen || this.#hasEnded) return;
+      this.#overHttp(this.#end(), "late");
+      this.#webSocket?.terminate();
+    };
+    setTimeout(() => setImmediate(fallBack), upgradeMsMax).unref();
   }
 
   #awaitTurn(ca: string | undefined): Promise<void> {
     return new Promise((start) => {
       const handshakes = handshakesWith(this.origin, ca);
-      const handshake = {
-        canReuse: false,
-        start,
-        abort: () => this.end(),
-      };
+      const handshake = { canReuse: false, start };
       this.#endHandshake = () => handshakes.remove(handshake);
       handshakes.add(handshake);
     });
@@ -269,7 +272,7 @@ export class Connection {
     this.#beatAtMs = monotonicMs();
     this.#beating = setInterval(() => this.#beat(), this.#beatMs);
     this.#beating.unref();
-    if (this.#pending.size === 0) this.#socket?.unref();
+    if (this.#awaited === 0) this.#socket?.unref();
   }
 
   #beat(): void {
@@ -344,7 +347,7 @@ export class Connection {
     const waiting = this.#pending.get(n);
     if (waiting === undefined) return undefined;
     this.#pending.delete(n);
-    if (this.#pending.size === 0) this.#socket?.unref();
+    if (waiting.request.isIdle !== true && --this.#awaited === 0) this.#socket?.unref();
     if (this.isDraining) this.drain();
     return waiting;
   }

@@ -9,10 +9,11 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { build } from "vite";
-import { afterAll, describe, expect, it } from "vitest";
+import { afterAll, describe, expect, it, onTestFinished } from "vitest";
 import type * as Fencing from "../../../../src/fencing.ts";
 import type * as Library from "../../../../src/index.ts";
 import type * as Testing from "../../../../src/testing.ts";
+import { ClientProxy } from "../../../conformance/proxy.ts";
 import { root } from "../../../support/root.ts";
 import { withServerForEach } from "./server.ts";
 
@@ -41,11 +42,15 @@ describe.each(["cjs", "esm"] as const)("the library bundled as %s", (format) => 
     return (await import(pathToFileURL(join(folder, `${entry}.mjs`)).href)) as T;
   }
 
-  it("acquires a lock", async () => {
+  it("acquires a lock over a WebSocket", async () => {
     const { createHoldfast } = await load<typeof Library>("index");
-    const holdfast = createHoldfast({ endpoints: [setup.server.url] });
+    const proxy = await ClientProxy.start([setup.server.url]);
+    onTestFinished(() => proxy.close());
+    const first = proxy.response(/^HTTP/);
+    const holdfast = createHoldfast({ endpoints: [proxy.urlOf(setup.server.url)] });
 
     expect(await holdfast.withLock("bundled", ({ state }) => state)).toBe("healthy");
+    expect(await first).toMatch(/^HTTP\/1.1 101/);
 
     await holdfast.close();
   });

@@ -64,15 +64,16 @@ it.each([true, false])("keepalives start beside a stalled handshake (over HTTP: 
   expect([await stalled, await copy]).toEqual([200, 200]);
 });
 
-it("a waiting request replaces a stalled handshake", async () => {
+it("a waiting request starts its handshake beside a stalled one", async () => {
   const { sockets, get, admit } = await start();
   const stalled = get("/");
   await until(() => sockets.length === 1);
 
   const next = get("/");
   await admit(1);
+  await admit(0);
 
-  expect([await stalled, await next]).toEqual([expect.any(String), 200]);
+  expect([await stalled, await next]).toEqual([200, 200]);
 });
 
 it("a timeout closes the node's idle connections", async () => {

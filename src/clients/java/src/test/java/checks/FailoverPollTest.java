@@ -3,6 +3,7 @@ package checks;
 import static checks.Checks.expect;
 
 import com.example.holdfast.Holdfast;
+import java.time.Duration;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.locks.LockSupport;
@@ -19,8 +20,8 @@ public final class FailoverPollTest {
   public void isSharedByConsecutiveSlowRequests() throws Exception {
     try (MockNode a = new MockNode(request -> respond("n1", request));
         MockNode b = new MockNode(request -> respond("n2", request));
-        Holdfast client = Holdfast.builder().endpoints(a.url(), b.url()).build()) {
-      while (polls.get() == 0) {
+        Holdfast client = Holdfast.builder().endpoints(a.url(), b.url()).timeout(Duration.ofSeconds(20)).build()) {
+      while (polls.get() == 0) { // The poll gets a connection once a response is overdue.
         client.holders("a");
       }
       for (int i = 1; i < CALLS; i++) {
@@ -37,7 +38,7 @@ public final class FailoverPollTest {
     }
     boolean isCall = request.contains("/v1/locks");
     if (isCall) {
-      LockSupport.parkNanos(TimeUnit.MILLISECONDS.toNanos(400));
+      LockSupport.parkNanos(TimeUnit.MILLISECONDS.toNanos(polls.get() == 0 ? 5_500 : 400));
     }
     return MockNode.response(200, isCall ? MockNode.HOLDERS : VIEW.replace('\'', '"'))
         .replace(MockNode.NODE, "Holdfast-Node: " + node + "\r\nHoldfast-Term: 1\r\n");

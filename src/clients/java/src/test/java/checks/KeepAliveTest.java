@@ -41,8 +41,7 @@ public final class KeepAliveTest {
       }
       String body = "{'sessionRef':'s','state':'held','fence':1,'resources':[{'lock':'a'}],'clusterId':'c',"
           + "'renewAfterMs':20,'leaseMs':" + leaseMs + ",'keepAliveNodes':" + keepAliveNodes + "}";
-      boolean isProbe = request.contains("Connection: close");
-      String headers = "Holdfast-Node: n" + mock.port() + (isProbe ? "\r\nConnection: close\r\n" : "\r\n");
+      String headers = "Holdfast-Node: n" + mock.port() + "\r\n";
       return MockNode.response(200, body.replace('\'', '"')).replace(MockNode.NODE, headers);
     }
 
@@ -80,12 +79,10 @@ public final class KeepAliveTest {
   }
 
   @Test
-  public void capsItsCopiesDiscardsIdleConnectionsAndExplainsTheLapse() throws Exception {
+  public void capsItsCopiesAndExplainsTheLapse() throws Exception {
     leaseMs = 4_000;
     try (Node node = new Node(); Holdfast client = connect(node)) {
       Hold hold = client.acquire("a");
-      node.awaitRenewals(2);
-      client.holders("a"); // It leaves an idle connection beside that of the keepalives.
       node.awaitRenewals(2);
       int before = node.mock.connections.size();
       node.failure = "";

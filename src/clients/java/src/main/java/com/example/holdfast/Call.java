@@ -1,34 +1,37 @@
 package com.example.holdfast;
 
+import java.util.ArrayList;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Set;
 import java.util.function.Consumer;
 
 /**
- * Retries one request, unchanged, until a response is final or its timeout has passed. Follows redirects, and tries
- * another node after a failure. Confined to the loop.
+ * The send loop. Retries one request, unchanged, until a response is final or its timeout has passed. Follows
+ * redirects, and tries another node after a failure. Confined to the loop.
  */
-final class Call {
+class Call {
   static final long RETRY_MS = 200;
   static final int REDIRECTS_MAX = 5;
 
   final Request request;
   final Scope scope;
+  /** The addresses of its tries, the latest last. The copies of a keepalive share the list. */
+  List<Address> tried = new ArrayList<>();
+  /** Null before the first. */
+  Try latest;
+  int pauses;
 
   private final Cluster cluster;
   private final Nodes nodes;
   private final Consumer<Response> then;
   private final long begun = Clock.now();
   private final long timeoutMs;
-  private final Set<String> tried = new HashSet<>();
   /** Endpoints that will always fail in the same way. */
   private final Set<String> permanentlyFailed = new HashSet<>();
-  /** The node of the attempt in flight, or null. */
-  private String pendingAt;
-  private String redirect;
+  /** The address for the next try, or null if the table chooses it. */
+  private Address target;
   private int redirects;
-  private int pauses;
   private long firstPauseAt;
   private HoldfastException failure;
   private boolean isRetried;
@@ -46,7 +49,7 @@ final class Call {
 
   void start() {
     scope.after(timeoutMs + request.heldMs, this::handleTimeout);
-    if (request.operation != null && nodes.leader != null) {
+    if (request.operation != null) {
       cluster.queue.addBatchable(this);
     } else {
       enqueue();
@@ -60,11 +63,27 @@ final class Call {
       scope.after(0, () -> finish(ClusterIdCheck.replaced()));
       return;
     }
-    String origin = redirect != null ? redirect : nodes.leader != null ? nodes.leader : nextCandidate();
-    redirect = null;
-    pendingAt = origin;
+    Address address = target != null ? target : pick(List.of());
+    target = null;
     Scope attempt = scope.child(done);
-    cluster.failover.send(origin, request, attempt, response -> attempt.finish(() -> handle(origin, response)));
+    latest = new Try(cluster, address, request, attempt, response -> attempt.finish(() -> handle(address, response)));
+    if (isRetried && request.heldMs > 0 && request.path.startsWith("/v1/claims/")) {
+      latest.term = 0; // The node may already proxy to a new leader, where abandoning the poll would cancel the claim.
+    }
+    recordTried(address);
+    latest.start();
+    if (!request.isRenewal) {
+      cluster.failover.watch(latest);
+    }
+  }
+
+  boolean isPending() {
+    return latest != null && latest.scope.isOpen();
+  }
+
+  void recordTried(Address address) {
+    tried.remove(address);
+    tried.add(address);
   }
 
   /** Returns true if the request belongs to a session of a cluster that has been replaced. */
@@ -78,27 +97,48 @@ final class Call {
     enqueue();
   }
 
-  void handle(String origin, Response response) {
-    pendingAt = null;
+  void handle(Address address, Response response) {
     isRetried |= response.isRetried;
     if (response.reason().equals("version") && Clock.now() - begun < Math.min(timeoutMs - RETRY_MS, 5_000)) {
+      target = address;
       scope.after(RETRY_MS, this::enqueue); // A new cluster rejects newer fields until all members have reported.
     } else if (response.verdict == Verdict.FINAL) {
-      nodes.hasResponded = true;
-      cluster.routes.probeUnusable(Routes.CURRENT_MS);
-      if (!request.isDirect) { // A follower that has proxied the request must not displace the leader.
-        nodes.recordLeader(response.wasPassedOn && nodes.leader != null ? nodes.leader : origin, response.term);
-      }
       if (request.isQueued()) {
         cluster.queue.servedAt = Clock.now();
       }
       response.isRetried = isRetried;
       finish(response);
-    } else if (response.verdict == Verdict.REDIRECT && redirects < REDIRECTS_MAX) {
-      follow(origin, response);
+    } else if (response.verdict == Verdict.REDIRECT) {
+      follow(address.url, response);
     } else {
-      handleFailure(origin, response);
+      if (response.reason().equals("requests") && Clock.now() - begun < timeoutMs / 4 * 3) {
+        target = address; // A handshake would only add to the overload.
+      }
+      handleFailure(address.url, response);
     }
+  }
+
+  Address pick(List<Address> pending) {
+    Address address = nodes.table.pick(request.isRenewal, tried, pending);
+    if (tried.contains(address)) { // No candidate has served the request.
+      List<Address> candidates = nodes.table.candidates(request.isRenewal);
+      cluster.discovery.connect(true, each -> !candidates.contains(each));
+    }
+    return address;
+  }
+
+  long pauseMsAfter(Response response, boolean hasUntried) {
+    if (response.isAbandoned) {
+      tried.clear();
+      return 0;
+    } else if (!response.wasReceived() && (hasUntried || nodes.table.candidates(false).get(0).isOpen())) {
+      return 0;
+    }
+    if (pauses == 0) {
+      firstPauseAt = Clock.now();
+    }
+    long requestedMs = Backoff.requestedMs(response, Clock.now() - firstPauseAt);
+    return Backoff.pauseMs(pauses, Backoff.ceilingMs(Clock.now() - begun), requestedMs);
   }
 
   private void enqueue() {
@@ -109,56 +149,31 @@ final class Call {
     }
   }
 
-  private String nextCandidate() {
-    List<String> candidates = cluster.routes.candidates();
-    if (tried.containsAll(candidates)) {
-      tried.clear();
-    }
-    candidates.removeAll(tried);
-    tried.add(candidates.get(0));
-    return candidates.get(0);
-  }
-
-  private void follow(String origin, Response response) {
-    redirects++;
-    nodes.hasResponded = true;
-    hasListener = true;
-    String target = Nodes.originOf(response.location);
-    if (target == null || Nodes.isTls(origin) && !Nodes.isTls(target)) {
-      Response invalid = Response.unavailable(origin + " redirects to an invalid address, or to one without TLS", null);
-      if (response.wasPassedOn && response.cluster.isEmpty()) { // Nodes before 0.5.0 do not proxy every route.
-        finish(invalid);
-      } else {
-        detour(origin, response, null, invalid.error());
-      }
-      return;
-    }
-    cluster.routes.reach(target, scope, unusable -> {
-      if (unusable != null) {
-        detour(origin, response, target, unusable);
+  private void follow(String origin, Response redirect) {
+    String url = Nodes.originOf(redirect.location);
+    String why = "an invalid address, or to one without TLS";
+    boolean isAllowed = url != null && (Nodes.isTls(url) || !Nodes.isTls(origin));
+    if (isAllowed) {
+      Address address = nodes.table.at(url);
+      if (!address.isTrusted) {
+        cluster.discovery.connect(true, each -> each == address);
+      } else if (!(address.hasFailed() && tried.contains(address)) && ++redirects <= REDIRECTS_MAX) {
+        target = address;
+        enqueue();
         return;
       }
-      redirect = target;
-      nodes.recordLeader(target, response.term);
-      enqueue();
-    });
-  }
-
-  /** Asks the node that redirected to proxy the request, unless it has just declined. */
-  private void detour(String origin, Response response, String target, HoldfastException unusable) {
-    cluster.routes.startDetour(target, response.term);
-    if (response.wasPassedOn) {
-      handleFailure(origin, Response.failed(unusable));
-      return;
+      why = url + (address.failure == null ? "" : ": " + address.failure.getMessage());
     }
-    redirect = origin;
-    nodes.recordLeader(origin, response.term);
-    enqueue();
+    Response failed = Response.unavailable(origin + " redirects to " + why, null);
+    failed.isForeign = true;
+    if (!isAllowed && redirect.cluster.isEmpty() && !request.isRenewal) { // Before 0.5.0, not every route is proxied.
+      finish(failed);
+    } else {
+      handleFailure(origin, failed);
+    }
   }
 
   private void handleFailure(String origin, Response response) {
-    nodes.recordFailure(origin);
-    cluster.routes.probeUnusable(RETRY_MS);
     isRetried = true;
     redirects = 0;
     boolean isPermanent;
@@ -182,11 +197,9 @@ final class Call {
       giveUp();
       return;
     }
-    if (pauses == 0) {
-      firstPauseAt = Clock.now();
-    }
-    long requestedMs = Backoff.requestedMs(response, Clock.now() - firstPauseAt);
-    scope.after(Backoff.pauseMs(pauses++, Backoff.ceilingMs(Clock.now() - begun), requestedMs), this::enqueue);
+    long pauseMs = pauseMsAfter(response, !tried.containsAll(nodes.table.candidates(request.isRenewal)));
+    pauses += pauseMs > 0 ? 1 : 0;
+    scope.after(pauseMs, this::enqueue);
   }
 
   /**
@@ -195,8 +208,8 @@ final class Call {
    */
   private boolean isFutile() {
     boolean isAbsent =
-        Backoff.mayFailFast(nodes.hasResponded, cluster.hasOwnTimeout, hasListener) && Clock.now() - begun > 2_000;
-    return isAbsent || (!nodes.hasResponded && permanentlyFailed.containsAll(nodes.known));
+        Backoff.mayFailFast(nodes.hasResponded(), cluster.hasOwnTimeout, hasListener) && Clock.now() - begun > 2_000;
+    return isAbsent || (!nodes.hasResponded() && permanentlyFailed.containsAll(nodes.given));
   }
 
   private void handleTimeout() {
@@ -206,14 +219,14 @@ final class Call {
       scope.after(leftMs, this::handleTimeout);
       return;
     }
-    if (pendingAt != null) {
-      cluster.routes.markSilent(pendingAt);
+    if (isPending()) {
+      latest.recordSilence();
     }
     giveUp();
   }
 
   private void giveUp() {
-    String why = pendingAt != null ? Response.silent(pendingAt).error().getMessage() : "no node responded in time";
+    String why = isPending() ? Response.silent(latest.address.url).error().getMessage() : "no node responded in time";
     if (failure != null) {
       String advice = "; start a cluster with `holdfast dev`, or list its nodes in HOLDFAST_ENDPOINTS";
       why = failure.getMessage() + (hasListener || !Endpoints.DEV.containsAll(cluster.nodes.given) ? "" : advice);

@@ -67,7 +67,7 @@ final class CallQueue {
 
   private void drain() {
     isDrainScheduled = false;
-    if (cluster.nodes.leader == null) {
+    if (cluster.nodes.table.up().isEmpty()) {
       singles.addAll(take(batchable, Integer.MAX_VALUE));
       singleReleases.addAll(take(batchableReleases, Integer.MAX_VALUE));
     }
@@ -106,14 +106,14 @@ final class CallQueue {
 
   private void flush() {
     cancelFlushTimer();
-    while (canSendBatch() && cluster.nodes.leader != null) {
+    while (canSendBatch() && !cluster.nodes.table.up().isEmpty()) {
       List<Call> calls = take(batchableReleases, BATCH_SIZE_MAX);
       calls.addAll(take(batchable, batchesInFlight < BATCHES_MAX ? BATCH_SIZE_MAX - calls.size() : 0));
       calls.stream().filter(Call::isObsolete).forEach(this::add);
       calls.removeIf(Call::isObsolete);
       sendBatch(calls);
     }
-    if (batchableCount() > 0 && cluster.nodes.leader == null) {
+    if (batchableCount() > 0 && cluster.nodes.table.up().isEmpty()) {
       scheduleDrain();
     }
   }
@@ -152,16 +152,17 @@ final class CallQueue {
       calls.get(0).attempt(done);
       return;
     }
-    String origin = cluster.nodes.leader;
+    Address address = cluster.nodes.table.up().get(0);
+    calls.forEach(call -> call.recordTried(address));
     List<Object> operations = calls.stream().map(call -> call.request.operation).collect(Collectors.toList());
     Request request = Request.post("/v1/batch", Map.of("operations", operations));
-    cluster.failover.send(origin, request, scope, response -> {
+    cluster.failover.watch(new Try(cluster, address, request, scope, response -> {
       done.run();
-      distribute(origin, response, calls);
-    });
+      distribute(address, response, calls);
+    }).start());
   }
 
-  private void distribute(String origin, Response batch, List<Call> calls) {
+  private void distribute(Address address, Response batch, List<Call> calls) {
     List<Json> results = batch.body.list("results");
     for (int i = 0; i < calls.size(); i++) {
       Call call = calls.get(i);
@@ -176,9 +177,9 @@ final class CallQueue {
       }
       // A node that has no capacity for the batch still has some for a release.
       if (batch.verdict != Verdict.FINAL && !(batch.hasCode("overloaded") && call.request.isRelease())) {
-        call.handle(origin, batch);
+        call.handle(address, batch);
       } else if (response.verdict == Verdict.FINAL && !Verdict.needsToken(response)) {
-        call.handle(origin, response);
+        call.handle(address, response);
       } else {
         call.retryAlone(); // The transport then replaces a rejected token.
       }

@@ -11,8 +11,7 @@ final class Cluster {
   final Threads threads;
   final Nodes nodes;
   final Transport transport;
-  final Routes routes;
-  final KeepAliveRoutes keepAlives;
+  final Discovery discovery;
   final ClusterIdCheck idCheck;
   final Activity activity = new Activity();
   final long timeoutMs;
@@ -20,7 +19,7 @@ final class Cluster {
   final boolean hasOwnTimeout;
   FailoverWatch failover;
   CallQueue queue;
-  /** The lifetime of probes. */
+  /** The lifetime of queries and failover polls. */
   Scope background;
   /** The latest failed attempt of any call, except for refused connections, and its time. */
   HoldfastException lastFailure;
@@ -34,8 +33,7 @@ final class Cluster {
     this.nodes = nodes;
     this.transport = transport;
     background = new Scope(threads);
-    routes = new Routes(this);
-    keepAlives = new KeepAliveRoutes(this);
+    discovery = new Discovery(this);
     failover = new FailoverWatch(this);
     idCheck = new ClusterIdCheck(this);
     queue = new CallQueue(this);
@@ -45,17 +43,14 @@ final class Cluster {
   /** Closes the connections that outlive calls. */
   void close() {
     queue.scope.close();
-    failover.stopLingering();
     background.close();
     background = new Scope(threads); // Requests can still be sent.
     transport.close();
   }
 
   /** Calls back with the final response or a failure, unless the scope closes first. */
-  Call send(Request request, Scope scope, Consumer<Response> then) {
-    Call call = new Call(this, request, scope, then);
-    call.start();
-    return call;
+  void send(Request request, Scope scope, Consumer<Response> then) {
+    new Call(this, request, scope, then).start();
   }
 
   /** Sends a request from an application thread. */
@@ -78,25 +73,6 @@ final class Cluster {
       response.whenComplete((result, canceled) -> threads.execute(scope::close));
       send(request, scope, response::complete);
     });
-  }
-
-  /** Refreshes the members' addresses until the scope closes. After a failure, the known ones stay in use. */
-  void discover(Scope scope) {
-    fetchMembers(scope, response -> scope.after(response.isOk() ? 60_000 : 5_000, () -> discover(scope)));
-  }
-
-  Call fetchMembers(Scope scope, Consumer<Response> then) {
-    Request request = Request.cluster("").timeout(2_000);
-    request.isDiscovery = true;
-    return send(request, scope, response -> {
-      adoptMembers(response.body);
-      then.accept(response);
-    });
-  }
-
-  void adoptMembers(Json view) {
-    nodes.adoptMembers(view);
-    routes.probeUnusable(Routes.CURRENT_MS);
   }
 
   private void reset(HoldfastException why) {

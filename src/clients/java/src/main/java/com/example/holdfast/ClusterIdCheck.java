@@ -1,10 +1,13 @@
 package com.example.holdfast;
 
+import java.util.ArrayList;
+import java.util.Collections;
 import java.util.HashMap;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
+import java.util.function.Consumer;
 import java.util.function.Predicate;
 
 /**
@@ -12,7 +15,6 @@ import java.util.function.Predicate;
  * endpoints of two clusters, with which two processes could hold the same lock. Confined to the loop.
  */
 final class ClusterIdCheck {
-  private static final long FIRST_RESPONSE_MS = 2_000;
   /** Short, so that a dead endpoint does not delay the first lock for long. */
   private static final long OTHER_RESPONSES_MS = 300;
 
@@ -59,55 +61,71 @@ final class ClusterIdCheck {
     return mismatch;
   }
 
-  /** Returns true if there is more than one endpoint, and none has reported its cluster. */
-  boolean isUninformed() {
-    return nodes.given.size() > 1 && firstIds.isEmpty();
-  }
-
-  /** Compares the endpoints if one is unchecked. A response after the callback can still reveal a mismatch. */
-  void run(Scope scope, Runnable done) {
-    List<String> given = nodes.given;
-    if (given.size() == 1 || firstIds.keySet().containsAll(given)) {
-      done.run();
+  /**
+   * Connects to a random endpoint, and compares the endpoints if one is unchecked. Calls back with a failure or null. A
+   * later response can still reveal a mismatch.
+   */
+  void run(Scope scope, Consumer<HoldfastException> then) {
+    if (!nodes.hasResponded()) {
+      Collections.shuffle(nodes.table.all);
+    }
+    if (nodes.given.size() == 1 || firstIds.keySet().containsAll(nodes.given)) {
+      then.accept(mismatch());
       return;
     }
-    Scope waiting = scope.child();
-    Runnable finish = () -> waiting.finish(() -> {
-      if (nodes.given == given) {
-        done.run();
-      } else { // The endpoints have fallen back to plain HTTP.
-        run(scope, done);
+    cluster.send(Request.discovery(""), scope, view -> {
+      if (view.verdict == Verdict.FINAL) {
+        checkOthers(view, scope.child(), () -> then.accept(mismatch));
+      } else {
+        then.accept(view.error());
       }
     });
-    waiting.after(isUninformed() ? FIRST_RESPONSE_MS : OTHER_RESPONSES_MS, finish);
-    survey(() -> waiting.after(OTHER_RESPONSES_MS, finish), finish);
   }
 
   void maybeSurvey() {
     if (surveying == null || !surveying.isOpen()) {
-      survey(() -> {}, () -> {});
+      survey(new Survey(), nodes.given, () -> {});
     }
   }
 
-  /** Requests the cluster ID of every configured endpoint, and adopts a new one if all that respond agree on it. */
-  private void survey(Runnable onReport, Runnable done) {
+  /** The response vouches for its own address, and for those of the connected members. */
+  private void checkOthers(Response view, Scope waiting, Runnable done) {
+    Set<String> vouched = new HashSet<>(Set.of(view.url));
+    view.body.list("members").stream()
+        .filter(each -> each.string("state").equals("up"))
+        .forEach(each -> vouched.add(Nodes.originOf(each.string("http"))));
+    Survey survey = new Survey();
+    nodes.given.stream().filter(vouched::contains).forEach(url -> record(survey, url, view.reportedCluster()));
+    List<String> others = new ArrayList<>(nodes.given);
+    others.removeAll(survey.ids.keySet());
+    if (others.isEmpty()) {
+      waiting.finish(done);
+      return;
+    }
+    survey(survey, others, () -> waiting.finish(done));
+    waiting.after(OTHER_RESPONSES_MS, () -> awaitFirst(survey, waiting, done));
+  }
+
+  /** All clients with this list must agree with its first endpoint, or one stale endpoint would give two holders. */
+  private void awaitFirst(Survey survey, Scope waiting, Runnable done) {
+    Address first = nodes.table.at(nodes.given.get(0));
+    boolean isAwaited = first.state != Address.State.SILENT && first.isQueried() && !first.query.isOverdue();
+    if (isAwaited && !survey.ids.containsKey(first.url)) {
+      waiting.after(OTHER_RESPONSES_MS / 10, () -> awaitFirst(survey, waiting, done));
+    } else {
+      waiting.finish(done);
+    }
+  }
+
+  /** Requests the cluster ID of these endpoints, and adopts a new one if all reports agree on it. */
+  private void survey(Survey survey, List<String> urls, Runnable done) {
     Identity before = current;
     Scope scope = cluster.background.child();
     surveying = scope;
-    Set<String> pending = new HashSet<>(nodes.given);
-    Survey survey = new Survey();
-    for (String address : nodes.given) {
-      Predicate<Response> record = response -> {
-        if (response.reportedCluster().isEmpty() || current != before) {
-          return false;
-        }
-        boolean needsMore = survey.record(address, response.reportedCluster(), before.id);
-        handleReport(survey, address, response);
-        onReport.run();
-        return needsMore;
-      };
-      probeWhile(address, scope, record, () -> {
-        if (pending.remove(address) && pending.isEmpty()) {
+    Set<String> pending = new HashSet<>(urls);
+    for (String url : urls) {
+      queryWhile(url, response -> current == before && record(survey, url, response.reportedCluster()), () -> {
+        if (pending.remove(url) && pending.isEmpty()) {
           if (current == before) {
             maybeAdopt(survey);
           }
@@ -117,30 +135,30 @@ final class ClusterIdCheck {
     }
   }
 
-  /** Sends one probe after another until a response fails the test. */
-  private void probeWhile(String address, Scope scope, Predicate<Response> test, Runnable then) {
-    cluster.routes.send(address, Request.probe(), scope, response -> {
+  private void queryWhile(String url, Predicate<Response> test, Runnable then) {
+    cluster.discovery.query(nodes.table.at(url), response -> {
       if (test.test(response)) {
-        probeWhile(address, scope, test, then);
+        queryWhile(url, test, then);
       } else {
         then.run();
       }
     });
   }
 
-  private void handleReport(Survey survey, String address, Response view) {
-    firstIds.putIfAbsent(address, view.reportedCluster());
+  /** Returns true if the endpoint must be queried again. */
+  private boolean record(Survey survey, String url, String id) {
+    if (id.isEmpty()) {
+      return false;
+    }
+    boolean needsMore = survey.record(url, id, current.id);
+    firstIds.putIfAbsent(url, id);
     if (!firstIds.entrySet().containsAll(survey.ids.entrySet())) {
       mismatch = null; // An endpoint that changes its cluster has been restored, and the others will follow.
     } else if (survey.isMixed()) {
       String message = "The endpoints belong to two clusters: " + survey.ids + ". List the nodes of only one.";
       mismatch = new HoldfastException("two-clusters", "", message, null);
-    } else if (view.isOk()) {
-      cluster.adoptMembers(view.body);
-      if (nodes.leader == null) { // Do not start with an endpoint that may be dead.
-        nodes.recordLeader(address, view.body.number("term"));
-      }
     }
+    return needsMore;
   }
 
   private void maybeAdopt(Survey survey) {
@@ -149,8 +167,7 @@ final class ClusterIdCheck {
     if (successor != null && mismatch == null) {
       current = new Identity(successor, cluster.threads);
       firstIds = survey.ids;
-      nodes.forgetMembers();
-      cluster.routes.reset();
+      nodes.resetAddresses();
       old.scope.close();
     }
   }

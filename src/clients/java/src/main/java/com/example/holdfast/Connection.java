@@ -30,8 +30,8 @@ final class Connection {
   final InetAddress address;
   HttpReader reader;
   long idleSince;
-  /** Its last request was a keepalive. */
-  boolean isForKeepAlives;
+  /** When the pending TCP connect began. */
+  volatile long connectingSince = Long.MAX_VALUE;
 
   private final RecordingSocket socket = new RecordingSocket();
   private OutputStream out;
@@ -75,7 +75,10 @@ final class Connection {
   /** A timeout of 0 means none. */
   void open(Origin origin, SSLContext tls, int connectTimeoutMs) throws IOException {
     socket.setTcpNoDelay(true);
-    socket.connect(new InetSocketAddress(address, origin.port), connectTimeoutMs);
+    InetSocketAddress target = new InetSocketAddress(address, origin.port);
+    connectingSince = Clock.now();
+    socket.connect(target, connectTimeoutMs);
+    connectingSince = Long.MAX_VALUE;
     Socket stream = origin.isTls ? handshake(origin, tls) : socket;
     reader = new HttpReader(stream.getInputStream());
     out = stream.getOutputStream();

@@ -1,9 +1,7 @@
 package com.example.holdfast;
 
-import java.util.Iterator;
 import java.util.LinkedList;
 import java.util.concurrent.Executor;
-import java.util.function.Predicate;
 import javax.net.ssl.SSLContext;
 
 /** The idle connections to one origin, and what is needed to open more. Thread-safe. */
@@ -28,23 +26,14 @@ final class ConnectionPool {
     resolver = new Resolver(origin.host, workers);
   }
 
-  /** Returns null if there is no matching idle connection. */
-  synchronized Connection take(Predicate<Connection> matches) {
-    while (!idle.isEmpty() && Clock.now() - idle.getLast().idleSince > IDLE_MS) {
-      idle.removeLast().close();
-    }
-    for (Iterator<Connection> all = idle.iterator(); all.hasNext();) {
-      Connection connection = all.next();
-      if (matches.test(connection)) {
-        all.remove();
-        return connection;
-      }
-    }
-    return null;
+  /** Returns null if there is no idle connection. */
+  synchronized Connection take() {
+    closeIdle(Clock.now() - IDLE_MS);
+    return idle.pollFirst();
   }
 
   synchronized void put(Connection connection) {
-    if (isClosed || idle.size() >= IDLE_MAX && !connection.isForKeepAlives) {
+    if (isClosed || idle.size() >= IDLE_MAX) {
       connection.close();
     } else {
       connection.idleSince = Clock.now();
@@ -53,14 +42,12 @@ final class ConnectionPool {
   }
 
   synchronized void closeIdle() {
-    while (!idle.isEmpty()) {
-      idle.removeFirst().close();
-    }
+    closeIdle(Long.MAX_VALUE);
   }
 
-  synchronized void closeIdle(Predicate<Connection> matches) {
-    for (Connection each = take(matches); each != null; each = take(matches)) {
-      each.close();
+  synchronized void closeIdle(long unusedSince) {
+    while (!idle.isEmpty() && idle.getLast().idleSince <= unusedSince) {
+      idle.removeLast().close();
     }
   }
 

@@ -18,16 +18,12 @@ final class Exchange {
 
   private final ConnectionPool pool;
   private final Request request;
-  private final boolean mayTakeKeepAlives;
   private Connection current;
-  /** Null until the request has needed a TLS handshake. */
-  private Handshakes.Turn turn;
-  private boolean isCanceled;
+  private volatile boolean isCanceled;
 
-  Exchange(ConnectionPool pool, Request request, boolean mayTakeKeepAlives) {
+  Exchange(ConnectionPool pool, Request request) {
     this.pool = pool;
     this.request = request;
-    this.mayTakeKeepAlives = mayTakeKeepAlives || request.isDiscovery;
   }
 
   HttpReader.Message send(byte[] bytes) throws IOException {
@@ -40,18 +36,19 @@ final class Exchange {
       }
       if (connection == null) {
         connection = connect();
-        endTurn();
-        pool.handshakes.recordSuccess();
+        pool.handshakes.endTurn(this);
+        if (request.heldMs > 0) { // Each needs its own connection, so a burst takes long even at a healthy node.
+          sentAt = Clock.now();
+        }
         connection.send(bytes);
         pool.resolver.recordResponse(connection.address);
       }
-      connection.isForKeepAlives = request.isRenewal || request.isDiscovery && connection.isForKeepAlives;
       HttpReader.Message response = connection.reader.readResponse();
       isReusable = response.isReusable;
       return response;
     } finally {
       detach(isReusable);
-      endTurn();
+      pool.handshakes.endTurn(this);
     }
   }
 
@@ -59,32 +56,22 @@ final class Exchange {
   synchronized void cancel() {
     isCanceled = true;
     detach(false);
-    endTurn();
+    pool.handshakes.endTurn(this);
+  }
+
+  /** Returns the age of the pending TCP connect, or at most 0. */
+  synchronized long connectingMs() {
+    return current == null ? 0 : Clock.now() - current.connectingSince;
   }
 
   /** Returns null if the request may open a new connection. */
   private Connection takeIdleOrAwaitTurn() throws IOException {
-    Connection idle = takeIdle();
-    if (idle != null || !pool.origin.isTls || request.isRenewal) {
-      return idle;
-    }
-    synchronized (this) {
-      checkNotCanceled();
-      turn = new Handshakes.Turn(request, () -> sentAt = Clock.now());
-      pool.handshakes.add(turn);
-    }
-    return pool.handshakes.await(turn, this::takeIdle);
-  }
-
-  private Connection takeIdle() {
-    Connection own = pool.take(each -> each.isForKeepAlives == request.isRenewal);
-    return own == null && mayTakeKeepAlives ? pool.take(each -> true) : own;
+    return pool.origin.isTls && !request.isRenewal ? pool.handshakes.await(this, pool) : pool.take();
   }
 
   /** Returns false if the node has closed the idle connection. Resending is safe: all requests are idempotent. */
   private boolean trySend(Connection idle, byte[] bytes) throws IOException {
     attach(idle);
-    endTurn();
     try {
       idle.send(bytes);
       return true;
@@ -102,7 +89,6 @@ final class Exchange {
     for (int i = 0; i < addresses.size(); i++) {
       Connection connection = new Connection(addresses.get(i));
       attach(connection);
-      useInTurn(connection);
       pool.resolver.recordAttempt(connection.address);
       try {
         connection.open(pool.origin, pool.tls, i + 1 < addresses.size() ? NEXT_ADDRESS_MS : 0);
@@ -110,23 +96,9 @@ final class Exchange {
       } catch (IOException e) {
         // A refused connection is the least informative failure.
         failure = failure == null || failure instanceof ConnectException ? e : failure;
-      } finally {
-        useInTurn(null);
       }
     }
     throw failure;
-  }
-
-  private void useInTurn(Connection connection) throws SocketException {
-    if (turn != null) {
-      pool.handshakes.use(turn, connection);
-    }
-  }
-
-  private synchronized void endTurn() {
-    if (turn != null) {
-      pool.handshakes.remove(turn);
-    }
   }
 
   private synchronized void attach(Connection connection) throws SocketException {
@@ -138,14 +110,13 @@ final class Exchange {
   private synchronized void detach(boolean isReusable) {
     if (current != null && isReusable) {
       pool.put(current);
-      pool.handshakes.offerIdle();
     } else if (current != null) {
       current.close();
     }
     current = null;
   }
 
-  private synchronized void checkNotCanceled() throws SocketException {
+  void checkNotCanceled() throws SocketException {
     if (isCanceled) {
       throw new SocketException("The request was canceled.");
     }

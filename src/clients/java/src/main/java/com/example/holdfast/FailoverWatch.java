@@ -1,174 +1,106 @@
 package com.example.holdfast;
 
 import java.util.ArrayList;
-import java.util.HashSet;
-import java.util.LinkedHashSet;
+import java.util.HashMap;
 import java.util.List;
-import java.util.Set;
-import java.util.function.Consumer;
-import java.util.stream.Collectors;
+import java.util.Map;
 
 /**
- * A dead machine refuses nothing, so requests to it would wait for their timeouts. While any attempt is slow, this
- * class keeps one long poll at another node. That node responds when it knows the leader of a later term, or when the
- * follower in use has gone silent. Confined to the loop.
+ * A dead machine refuses nothing, so requests to it would wait for their timeouts. While tries at an address are slow,
+ * this class keeps one long poll at another node. That node responds when it knows the leader of a later term, or when
+ * the slow one has gone silent. Confined to the loop.
  */
 final class FailoverWatch {
-  private static final long SLOW_MS = 250;
-  /**
-   * How long the poll outlasts the last slow attempt. Canceling it closes its connection, so without this, every
-   * request to an overloaded cluster would add a TLS handshake.
-   */
-  private static final long LINGER_MS = 1_000;
   /** From "Redirects and consistency" in the HTTP API reference. */
   private static final long SILENT_FOLLOWER_MS = 2_500;
 
   private final Cluster cluster;
   private final Nodes nodes;
-  private final Set<Attempt> slow = new LinkedHashSet<>();
-  /** Open while any attempt is slow, or the watch lingers. */
-  private Scope watching;
-  /** Set while the watch lingers. */
-  private Attempt lastSlow;
-  private int turn;
-
-  private static final class Attempt {
-    String origin;
-    /** The term known when the attempt was sent, or 0. */
-    long term;
-    Runnable abandon;
-    boolean hasResponse;
-  }
+  private final Map<Address, List<Try>> slow = new HashMap<>();
+  /** A poll outlasts the slow tries, because canceling it would close a connection. */
+  private final Map<Address, Try> polls = new HashMap<>();
+  private long pollAt;
 
   FailoverWatch(Cluster cluster) {
     this.cluster = cluster;
     nodes = cluster.nodes;
   }
 
-  /** Sends the request to one node, and fails it early if that node is found to be dead or deposed. */
-  void send(String origin, Request request, Scope parent, Consumer<Response> then) {
-    Attempt attempt = new Attempt();
-    Scope scope = parent.child(() -> remove(attempt));
-    Consumer<Response> finish = response -> scope.finish(() -> then.accept(response));
-    attempt.origin = origin;
-    attempt.term = nodes.term;
-    attempt.abandon = () -> finish.accept(Response.unavailable(origin + " did not respond before a failover", null));
-    scope.after(SLOW_MS, () -> add(attempt, scope.threads));
-    cluster.routes.send(origin, request, scope, response -> {
-      attempt.hasResponse = response.wasReceived();
-      finish.accept(response);
-    });
-  }
-
-  /** Ends the watch if no attempt is slow. */
-  void stopLingering() {
-    if (lastSlow != null) {
-      lastSlow = null;
-      watching.close();
-    }
-  }
-
-  private void add(Attempt attempt, Threads threads) {
-    if (lastSlow != null && (!lastSlow.origin.equals(attempt.origin) || lastSlow.term != attempt.term)) {
-      stopLingering();
-    }
-    lastSlow = null;
-    slow.add(attempt);
-    if (watching == null || !watching.isOpen()) {
-      watching = new Scope(threads).child(); // A recovery does not close a root scope.
-      turn = 0;
-      poll(watching, SLOW_MS);
-    }
-  }
-
-  private void remove(Attempt attempt) {
-    if (!slow.remove(attempt) || !slow.isEmpty()) {
-      return;
-    }
-    if (!attempt.hasResponse) {
-      watching.close();
-      return;
-    }
-    lastSlow = attempt;
-    watching.after(LINGER_MS, () -> {
-      if (lastSlow == attempt) {
-        stopLingering();
+  /** Abandons the try if its node is found to be dead or deposed. */
+  void watch(Try attempt) {
+    attempt.scope.after(AddressTable.SLOW_MS, () -> {
+      boolean isFirst = !slow.containsKey(attempt.address);
+      slow.computeIfAbsent(attempt.address, unused -> new ArrayList<>()).add(attempt);
+      if (isFirst) {
+        check(attempt.address);
       }
     });
   }
 
-  private void poll(Scope scope, long backoffMs) {
-    if (slow.isEmpty()) {
-      stopLingering();
+  private void check(Address address) {
+    List<Try> tries = slow.get(address);
+    List<Address> others = nodes.table.ranked(each -> each.isOpen() && !each.isSameNode(address));
+    for (Try each : tries) {
+      // Another node can take these over without losing work: an unsent try, and a new client's query.
+      boolean isRaced = each.isUnreached() || each.request.isDiscovery && each.isOverdue();
+      if (isRaced && !others.isEmpty() && !address.isOpen()) {
+        each.abandon();
+      }
+    }
+    tries.removeIf(each -> !each.scope.isOpen());
+    polls.values().removeIf(each -> !each.scope.isOpen());
+    if (tries.isEmpty()) {
+      slow.remove(address);
       return;
     }
-    Set<String> slowOrigins = slow.stream().map(attempt -> attempt.origin).collect(Collectors.toSet());
-    List<String> others = cluster.routes.candidates();
-    others.removeIf(origin -> slowOrigins.stream().anyMatch(each -> nodes.isSameNode(origin, each)));
     if (others.isEmpty()) {
-      scope.after(SLOW_MS, () -> poll(scope, backoffMs));
-      return;
+      maybeConnectBeside(address, tries);
+    } else if (Clock.now() >= pollAt && !polls.containsKey(address)) {
+      poll(address, others.get(0), tries.stream().mapToLong(each -> each.term).min().getAsLong());
     }
-    String origin = others.get(Math.floorMod(turn++, others.size()));
-    cluster.routes.send(origin, nextPoll(slowOrigins), scope, response -> {
-      if (response.hasCode("invalid", "overloaded")) { // The node is too old for the poll, or has too many.
-        scope.after(60_000, () -> poll(scope, backoffMs));
-      } else if (!response.isOk()) {
-        scope.after(backoffMs, () -> poll(scope, Math.min(2 * backoffMs, 8_000)));
-      } else {
-        scope.after(handleView(origin, response.body) ? 0 : SLOW_MS, () -> poll(scope, SLOW_MS));
+    long pauseMs = address.isOpen() ? AddressTable.SLOW_MS : AddressTable.SLOW_MS / 4;
+    new Scope(cluster.threads).after(pauseMs, () -> check(address));
+  }
+
+  /** A new client's slow call is no reason, because its whole fleet may be starting. */
+  private void maybeConnectBeside(Address address, List<Try> tries) {
+    boolean hasPoll = tries.stream().anyMatch(each -> each.request.heldMs > 0);
+    if (hasPoll && nodes.discoverAt == 0) { // Its first request is a long poll.
+      cluster.discovery.maybeRefresh(address);
+    } else if (tries.stream().anyMatch(Try::isOverdue)) {
+      cluster.discovery.connect(true, each -> !each.isSameNode(address));
+    } else if (address.isOpen() && (hasPoll || Clock.now() - nodes.respondedAt > Try.OVERDUE_MS_MAX)) {
+      cluster.discovery.maybeGrow(2);
+    }
+  }
+
+  private void poll(Address address, Address other, long afterTerm) {
+    String member = address.node.isEmpty() ? "" : "&member=" + Request.escape(address.node);
+    Request request = Request.discovery("?afterTerm=" + afterTerm + "&pollMs=" + Request.POLL_MS + member);
+    polls.put(address, new Try(cluster, other, request.held(Request.POLL_MS), cluster.background, response -> {
+      if (response.hasCode("invalid") || response.reason().equals("watchers")) { // The node is too old, or too busy.
+        pollAt = Clock.now() + 60_000;
+      } else if (response.isOk() && response.body.has("leader")) {
+        handleView(address, response.body);
       }
-    });
+    }).start());
   }
 
-  private Request nextPoll(Set<String> slowOrigins) {
-    long afterTerm = slow.stream().mapToLong(attempt -> attempt.term).reduce(nodes.term, Math::min);
-    if (afterTerm == 0 || nodes.members.isEmpty()) {
-      return Request.cluster("");
-    }
-    String member = nodes.members.stream()
-        .filter(each -> slowOrigins.stream().map(nodes::idAt).anyMatch(each.string("id")::equals))
-        .map(each -> "&member=" + Request.escape(each.string("id")))
-        .findFirst()
-        .orElse("");
-    return Request.cluster("?afterTerm=" + afterTerm + "&pollMs=" + Request.POLL_MS + member).held(Request.POLL_MS);
-  }
-
-  /** Abandons the attempts at a deposed leader or a silent follower. Returns true if the next poll will differ. */
-  private boolean handleView(String polled, Json view) {
-    if (view.string("leader").isEmpty()) {
-      return false;
-    }
+  /** Abandons the tries at a deposed leader or a silent follower. A healthy follower reports a change itself. */
+  private void handleView(Address address, Json view) {
     long term = view.number("term");
-    boolean hasNews = nodes.members.isEmpty() && !view.list("members").isEmpty() || term > nodes.term;
-    cluster.adoptMembers(view);
     String leader = view.string("leader");
-    Set<String> silent = new HashSet<>();
-    for (Json member : view.list("members")) {
-      if (member.string("state").equals("down") || member.number("lastContactMs") >= SILENT_FOLLOWER_MS) {
-        silent.add(member.string("id"));
+    boolean isSilent = view.list("members").stream()
+        .filter(each -> each.string("id").equals(address.node))
+        .anyMatch(each -> each.string("state").equals("down") || each.number("lastContactMs") >= SILENT_FOLLOWER_MS);
+    for (Try each : slow.getOrDefault(address, List.of())) {
+      boolean mayHaveLed = each.leader.isEmpty() || address.node.isEmpty() || address.node.equals(each.leader);
+      if (!address.node.equals(leader) && (isSilent || each.term > 0 && term > each.term && mayHaveLed)) {
+        each.abandon();
+      } else if (term > each.term) {
+        each.term = term;
+        each.leader = leader;
       }
     }
-    silent.remove(leader);
-    // The polled node redirects if the leader's address is not one that the client may use.
-    String next =
-        cluster.routes.candidates().stream().filter(each -> nodes.idAt(each).equals(leader)).findFirst().orElse(polled);
-    if (term > nodes.term) {
-      nodes.recordLeader(next, term);
-    }
-    for (Attempt attempt : new ArrayList<>(slow)) {
-      String id = nodes.idAt(attempt.origin);
-      boolean isDeposed = attempt.term > 0 && term > attempt.term && !id.equals(leader);
-      if (isDeposed || silent.contains(id)) {
-        cluster.routes.markSilent(attempt.origin);
-        if (nodes.leader == null) {
-          nodes.leader = next;
-        }
-        attempt.abandon.run();
-      }
-      hasNews |= term > attempt.term;
-      attempt.term = Math.max(attempt.term, term);
-    }
-    return hasNews;
   }
 }

@@ -5,35 +5,61 @@ import java.util.List;
 import java.util.function.Consumer;
 
 /**
- * One keepalive, from its first try to its first final response. It runs as up to three concurrent {@link Copies}, each
- * of which retries at the address that the rotation picks. Confined to the loop.
+ * One keepalive, from its first try to its first final response. It runs the send loop as up to three concurrent
+ * {@link Copies}. Confined to the loop.
  */
 final class KeepAliveCall {
   private final Session session;
-  private final KeepAliveRoutes routes;
   private final Request request;
   private final Consumer<Response> then;
   private final List<Copy> copies = new ArrayList<>();
-  private final List<String> started = new ArrayList<>();
+  private final List<Address> started = new ArrayList<>();
   /** Open until there is a result, or the caller no longer needs one. */
   private final Scope waiting;
   private long respondedAt = Long.MIN_VALUE / 2;
 
-  private final class Copy {
-    /** A try may outlive the call, but not the session. */
-    final Scope scope = session.scope.child();
-    /** Null between tries. */
-    String pendingAt;
-    long since;
-    boolean isOverdue;
-    int pauses;
+  /** A try may outlive the call, but not the session. */
+  private final class Copy extends Call {
+    Copy() {
+      super(session.cluster, KeepAliveCall.this.request, session.scope, KeepAliveCall.this::finish);
+      tried = started;
+    }
+
+    @Override
+    Address pick(List<Address> none) {
+      List<Address> pending = new ArrayList<>();
+      copies.stream().filter(Call::isPending).forEach(each -> pending.add(each.latest.address));
+      return super.pick(pending);
+    }
+
+    @Override
+    void handle(Address address, Response response) {
+      if (response.wasReceived()) {
+        respondedAt = Clock.now();
+      }
+      if (waiting.isOpen() && !response.isOk()) {
+        recordFailure(address.url, response);
+      }
+      if (response.verdict == Verdict.FINAL) {
+        session.handleRenewal(latest.sent, response);
+      }
+      if (!scope.isOpen()) { // The response has ended the session.
+        KeepAliveCall.this.finish(response);
+      } else if (waiting.isOpen()) {
+        super.handle(address, response);
+      }
+    }
+
+    @Override
+    long pauseMsAfter(Response response, boolean hasUntried) {
+      return Copies.retryMs(pauses, hasUntried, response.body.number("retryAfterMs"));
+    }
   }
 
   KeepAliveCall(Session session, Request request, Scope caller, Consumer<Response> then) {
     this.session = session;
     this.request = request;
     this.then = then;
-    routes = session.cluster.keepAlives;
     waiting = caller.child(this::windDown);
   }
 
@@ -55,17 +81,15 @@ final class KeepAliveCall {
     long pauseMs = Copies.hedgeMs(request.leaseEnd - now);
     List<Long> agesMs = new ArrayList<>();
     for (Copy copy : copies) {
-      long ageMs = copy.pendingAt == null ? 0 : now - copy.since;
+      long ageMs = copy.isPending() ? now - copy.latest.sent : 0;
       agesMs.add(ageMs);
       if (ageMs >= 0.9 * pauseMs) {
-        copy.isOverdue = true;
-        routes.recordOverdue(copy.pendingAt, copy.since);
-        session.recordFailure(copy.pendingAt, "no response", Response.silent(copy.pendingAt).error());
+        copy.latest.recordSilence();
+        session.recordFailure(copy.latest.address.url, "no response", copy.latest.address.failure);
       }
     }
     if (!copies.isEmpty()) {
       session.maybeWarn();
-      routes.probeOthers(Call.RETRY_MS);
     }
     int index = Copies.next(agesMs, now - respondedAt);
     if (index != Copies.WAIT) {
@@ -80,42 +104,7 @@ final class KeepAliveCall {
     }
     Copy copy = new Copy();
     copies.add(copy);
-    send(copy);
-  }
-
-  private void send(Copy copy) {
-    List<String> pending = new ArrayList<>();
-    copies.forEach(each -> pending.add(each.pendingAt));
-    String address = routes.pick(started, pending);
-    started.add(address);
-    copy.pendingAt = address;
-    copy.since = Clock.now();
-    routes.send(address, request, copy.scope, response -> handle(copy, address, response));
-  }
-
-  private void handle(Copy copy, String address, Response response) {
-    copy.pendingAt = null;
-    copy.isOverdue = false;
-    if (response.wasReceived()) {
-      respondedAt = Clock.now();
-    }
-    if (waiting.isOpen() && response.isOk()) {
-      copies.stream() // Other requests would hang at these nodes too.
-          .filter(each -> each.isOverdue && !each.pendingAt.equals(address))
-          .forEach(each -> session.cluster.routes.markSilent(each.pendingAt));
-      routes.maybeGrow(request, session.scope);
-    } else if (waiting.isOpen()) {
-      recordFailure(address, response);
-    }
-    if (response.verdict == Verdict.FINAL) {
-      session.handleRenewal(copy.since, response);
-      finish(response);
-    } else if (waiting.isOpen()) {
-      boolean hasUntried = !started.containsAll(routes.candidates());
-      long pauseMs = Copies.retryMs(copy.pauses, hasUntried, response.body.number("retryAfterMs"));
-      copy.pauses += pauseMs > 0 ? 1 : 0;
-      copy.scope.after(pauseMs, () -> send(copy));
-    }
+    copy.attempt(() -> {});
   }
 
   private void recordFailure(String address, Response response) {
@@ -136,10 +125,10 @@ final class KeepAliveCall {
 
   private void windDown() {
     for (Copy copy : copies) {
-      if (copy.pendingAt == null) {
+      if (!copy.isPending()) {
         copy.scope.close();
       } else {
-        copy.scope.after(KeepAliveRoutes.BACKGROUND_MS, copy.scope::close);
+        copy.scope.after(Try.OVERDUE_MS_MAX, copy.scope::close);
       }
     }
   }

@@ -1,35 +1,31 @@
 package com.example.holdfast;
 
-import java.util.HashMap;
-import java.util.LinkedHashSet;
+import java.util.ArrayList;
+import java.util.Collections;
+import java.util.HashSet;
 import java.util.List;
-import java.util.Map;
 import java.util.Set;
 
 /** Tracks the cluster's members and their addresses. Confined to the loop. */
 final class Nodes {
   List<String> given;
-  /** The given and the discovered addresses. */
-  List<String> known;
-  List<Json> members = List.of();
-  /** The log index of the configuration that {@link #members} came from. */
+  AddressTable table;
+  /** The log index of the configuration that the known members came from. */
   long configurationIndex;
-  /** The node to try first, as of {@link #term}. Null after it has failed. */
-  String leader;
-  long term;
-  boolean hasResponded;
+  /** When to fetch them again. */
+  long discoverAt;
+  /** The time of the first response. */
+  long respondedAt = Long.MAX_VALUE;
   /** A node has sent Holdfast-Cluster, and so is not older than 0.5.0. Safe on any thread. */
   volatile boolean hasNewNode;
 
-  /** The ID of the node at each origin. One node can have several, such as a forwarded port and its own address. */
-  private final Map<String, String> ids = new HashMap<>();
   /** The endpoints to use if the cluster has no TLS. Null once that is ruled out. */
   private List<String> plainOrigins;
   private boolean hasFallenBack;
 
   Nodes(Endpoints endpoints) {
     given = endpoints.origins;
-    known = given;
+    resetAddresses();
     plainOrigins = endpoints.plainOrigins;
   }
 
@@ -48,13 +44,8 @@ final class Nodes {
     return slash < 0 ? address : address.substring(0, slash);
   }
 
-  /** Returns an empty string if the ID is not known. */
-  String idAt(String origin) {
-    return ids.getOrDefault(origin, "");
-  }
-
-  void recordId(String origin, String id) {
-    ids.put(origin, id);
+  boolean hasResponded() {
+    return respondedAt != Long.MAX_VALUE;
   }
 
   /** A cluster without TLS ignores tokens, so an endpoint that only pretends to be one gains nothing. */
@@ -69,52 +60,38 @@ final class Nodes {
     } else if (response.status == 0 && plainOrigins != null && given.contains(origin)
         && Transport.isPlaintext(response.error())) {
       given = plainOrigins;
-      known = given;
-      leader = null;
+      resetAddresses();
       plainOrigins = null;
       hasFallenBack = true;
     }
   }
 
-  void recordLeader(String origin, long leaderTerm) {
-    leader = origin;
-    term = leaderTerm;
-  }
-
-  void recordFailure(String origin) {
-    if (origin.equals(leader)) {
-      leader = null;
-    }
-  }
-
-  void forgetMembers() {
-    known = given;
-    members = List.of();
+  /** Leaves only the configured endpoints. */
+  void resetAddresses() {
+    table = new AddressTable(given);
     configurationIndex = 0;
-    ids.clear();
-    recordLeader(null, 0);
+    discoverAt = 0;
   }
 
   /** Adopts the members in a response of /v1/cluster. Ignores addresses without TLS if all given ones have it. */
   void adoptMembers(Json view) {
-    if (view.list("members").isEmpty()) {
+    List<Json> members = new ArrayList<>(view.list("members"));
+    if (members.isEmpty() || view.get("configuration").number("index") < configurationIndex) {
       return;
     }
-    members = view.list("members");
     configurationIndex = view.get("configuration").number("index");
+    discoverAt = Clock.now() + 60_000;
     boolean allowsPlain = !given.stream().allMatch(Nodes::isTls);
-    Set<String> all = new LinkedHashSet<>(given);
+    Set<String> known = new HashSet<>(given);
+    Collections.shuffle(members); // Spreads the clients over the nodes.
     for (Json member : members) {
       String origin = originOf(member.string("http"));
       if (origin != null && (allowsPlain || isTls(origin))) {
-        all.add(origin);
-        ids.put(origin, member.string("id"));
+        known.add(origin);
+        table.at(origin).node = member.string("id");
       }
     }
-    known = List.copyOf(all);
-  }
-
-  boolean isSameNode(String origin, String other) {
-    return origin.equals(other) || !idAt(origin).isEmpty() && idAt(origin).equals(idAt(other));
+    // A gateway may have redirected to an address that no member advertises.
+    table.all.removeIf(each -> !known.contains(each.url) && each.state != Address.State.UP);
   }
 }

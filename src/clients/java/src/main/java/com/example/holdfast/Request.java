@@ -20,15 +20,12 @@ final class Request {
   long heldMs;
   /** 0 means the client's timeout. */
   long timeoutMs;
-  /** Any node serves it, so its response does not identify the leader. */
+  /** Any node serves it itself. */
   boolean isDirect;
   boolean isRenewal;
   /** Set for a renewal. */
   long leaseEnd;
-  /** Too rare to keep a connection open, so it may borrow that of the keepalives. */
   boolean isDiscovery;
-  /** Its connection is not kept. */
-  boolean isProbe;
   /** Its form in a batch, or null. */
   Map<String, Object> operation;
 
@@ -50,9 +47,9 @@ final class Request {
     return new Request("DELETE", path, body);
   }
 
-  static Request probe() {
-    Request request = cluster("");
-    request.isProbe = true;
+  static Request discovery(String query) {
+    Request request = cluster(query);
+    request.isDiscovery = true;
     return request;
   }
 
@@ -96,7 +93,7 @@ final class Request {
   Request renewal(long end) {
     isRenewal = true;
     leaseEnd = end;
-    return this;
+    return timeout(Math.max(1, end - Clock.now()));
   }
 
   /** Allows a request of a session to be sent in a batch, as the given operation. */
@@ -114,6 +111,11 @@ final class Request {
 
   /** Returns true if the request counts toward the limits of the {@link CallQueue}. */
   boolean isQueued() {
-    return heldMs == 0 && !isDirect;
+    return heldMs == 0 && !isDirect && !isRenewal;
+  }
+
+  /** Returns true if the client sends the request on its own. */
+  boolean isBackground() {
+    return isRenewal || isDiscovery;
   }
 }

@@ -8,6 +8,8 @@ final class Response {
   final int status;
   final Json body;
   String location = "";
+  /** The address at which a node responded, or an empty string. */
+  String url = "";
   /** The ID of the node that responded, or an empty string. */
   String node = "";
   /** The value of the Holdfast-Cluster header, or an empty string. */
@@ -17,10 +19,10 @@ final class Response {
   Verdict verdict = Verdict.NO_RESPONSE;
   /** The attempt timed out. */
   boolean isSilent;
-  /** This failure stands for a response from a proxy or another cluster. */
+  /** This failure stands for a response: from a proxy or another cluster, or an unusable redirect. */
   boolean isForeign;
-  /** The request asked a follower to proxy it. */
-  boolean wasPassedOn;
+  /** The failover watch has ended the attempt. */
+  boolean isAbandoned;
   /** An earlier attempt of the request may have taken effect. */
   boolean isRetried;
 

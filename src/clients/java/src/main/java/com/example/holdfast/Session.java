@@ -48,7 +48,6 @@ final class Session {
   private boolean isRenewalRequested;
   private boolean hasWarned;
   private Scope deadlineTimer;
-  private Call membersFetch;
 
   Session(Sessions client, String id, long sent, Json opened) {
     this.client = client;
@@ -70,7 +69,6 @@ final class Session {
     scope.child(replacement::close);
     deadlineTimer = scope.after(0, this::checkDeadlines);
     scheduleRenewal(lease.renewAt);
-    cluster.discover(scope);
   }
 
   /** The cluster rejects a delayed duplicate of a numbered claim forever. A named holder has no shared counter. */
@@ -203,7 +201,6 @@ final class Session {
       applyRenewal(claims);
       lease = lease.renewed(Lease.of(sent, renewal), Clock.now());
       checkDeadlines();
-      maybeFetchMembers();
     }
   }
 
@@ -217,15 +214,6 @@ final class Session {
     if (renewalFailure != null && !hasWarned) {
       hasWarned = true;
       cluster.threads.warn("Session renewal failed, retrying", renewalFailure);
-    }
-  }
-
-  /** All members can be replaced between two regular refreshes. */
-  private void maybeFetchMembers() {
-    boolean hasChanged =
-        renewal.has("configurationIndex") && renewal.number("configurationIndex") != cluster.nodes.configurationIndex;
-    if (hasChanged && (membersFetch == null || !membersFetch.scope.isOpen())) {
-      membersFetch = cluster.fetchMembers(scope, response -> {});
     }
   }
 

@@ -156,12 +156,11 @@ final class Sessions implements Recovery.Participant {
   }
 
   private void checkClusterId(Runnable then) {
-    cluster.idCheck.run(scope, () -> {
-      HoldfastException mismatch = cluster.idCheck.mismatch();
-      if (mismatch == null) {
+    cluster.idCheck.run(scope, failure -> {
+      if (failure == null) {
         then.run();
       } else {
-        settle(null, mismatch);
+        settle(null, failure);
       }
     });
   }
@@ -180,8 +179,6 @@ final class Sessions implements Recovery.Participant {
         open(randomId(), false); // An attempt whose response was lost opened it, and it has ended since.
       } else if (!response.isOk()) {
         settle(null, response.error());
-      } else if (!isRepeated && cluster.idCheck.isUninformed()) {
-        checkClusterId(() -> open(id, true)); // The nodes have started since the first check.
       } else if (!isRepeated && Clock.now() - sent >= response.body.number("leaseMs") / 2) {
         open(id, true); // Little of the lease is left, and resending renews it.
       } else {

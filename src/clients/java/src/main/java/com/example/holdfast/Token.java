@@ -81,7 +81,7 @@ final class Token {
       return supplier.replace(stale);
     } else if (file == null) {
       return last;
-    } else if (request.isRenewal || request.isDiscovery || request.isProbe) {
+    } else if (request.isBackground()) {
       reads.run(this::reload);
       return last;
     }

@@ -17,7 +17,6 @@ import java.util.Set;
 import java.util.concurrent.Callable;
 import java.util.concurrent.TimeoutException;
 import java.util.function.Consumer;
-import java.util.function.Predicate;
 import javax.net.ssl.SSLContext;
 
 /**
@@ -27,9 +26,6 @@ import javax.net.ssl.SSLContext;
 final class Transport {
   /** Allows for a name lookup, which takes 5 s if a DNS server is down. */
   static final long ATTEMPT_MS = 6_000;
-
-  /** Other requests must leave the connections of keepalives alone, so that a failover needs no new one. */
-  boolean reservesKeepAlives;
 
   private final Threads threads;
   private final Nodes nodes;
@@ -46,14 +42,14 @@ final class Transport {
     this.tls = tls;
   }
 
-  /** Calls back on the loop. A worker blocks for the response. The cluster ID may be empty. */
-  void send(String address, Request request, boolean passOn, String clusterId, Scope scope, Consumer<Response> then) {
+  /** Calls back on the loop; a worker blocks. The cluster ID may be empty. Returns null if the scope is closed. */
+  Exchange send(String address, Request request, String clusterId, Scope scope, Consumer<Response> then) {
     if (!scope.isOpen()) {
-      return;
+      return null;
     }
     String origin = Nodes.withoutPrefix(address);
     ConnectionPool pool = pools.computeIfAbsent(origin, this::createPool);
-    Exchange exchange = new Exchange(pool, request, request.isRenewal || !reservesKeepAlives);
+    Exchange exchange = new Exchange(pool, request);
     inFlight.add(exchange);
     Scope attempt = scope.child(() -> {
       inFlight.remove(exchange);
@@ -62,7 +58,7 @@ final class Transport {
     boolean sendsToken = nodes.allowsToken(origin);
     String prefix = address.substring(origin.length());
     Token.Sender sender =
-        secret -> decode(exchange.send(encode(pool.origin, prefix, request, passOn, clusterId, secret)));
+        secret -> decode(exchange.send(encode(pool.origin, prefix, request, clusterId, secret)));
     threads.workers.execute(() -> {
       Response response =
           exchange(exchange, pool.origin, () -> sendsToken ? token.send(request, sender) : sender.send(null));
@@ -72,8 +68,10 @@ final class Transport {
       }));
     });
     if (!request.isRenewal) { // However slow, a keepalive is useful until the lease ends.
-      limit(attempt, exchange, ATTEMPT_MS + request.heldMs, () -> then.accept(Response.silent(address)));
+      long moreMs = Math.max(request.heldMs, request.isDiscovery ? ATTEMPT_MS : 0); // A query races the others.
+      limit(attempt, exchange, ATTEMPT_MS + moreMs, () -> then.accept(Response.silent(address)));
     }
+    return exchange;
   }
 
   /** The limit counts from the last send, because a long poll starts again with a new token. */
@@ -88,16 +86,12 @@ final class Transport {
     });
   }
 
-  /** After one connection to a node has failed or hung, the others are likely to do the same. */
-  void closeIdle(String address, Predicate<Connection> matches) {
+  /** Closes the idle connections that have not been used since that time. */
+  void closeIdle(String address, long since) {
     ConnectionPool pool = pools.get(Nodes.withoutPrefix(address));
     if (pool != null) {
-      pool.closeIdle(matches);
+      pool.closeIdle(since);
     }
-  }
-
-  void closeKeepAlives(String address) {
-    closeIdle(address, connection -> connection.isForKeepAlives);
   }
 
   /** Closes all connections. */
@@ -132,8 +126,7 @@ final class Transport {
     }
   }
 
-  private static byte[] encode(
-      Origin origin, String prefix, Request request, boolean passOn, String clusterId, String secret) {
+  private static byte[] encode(Origin origin, String prefix, Request request, String clusterId, String secret) {
     StringBuilder text = new StringBuilder(512).append(request.method).append(' ').append(prefix);
     text.append(checkWord(request.path)).append(" HTTP/1.1\r\nHost: ").append(origin.authority);
     if (secret != null) {
@@ -145,12 +138,7 @@ final class Transport {
     if (!clusterId.isEmpty()) {
       text.append("\r\nHoldfast-Cluster: ").append(checkWord(clusterId));
     }
-    if (request.isProbe) {
-      text.append("\r\nConnection: close");
-    }
-    if (passOn) {
-      text.append("\r\nHoldfast-Pass-On: yes");
-    }
+    text.append("\r\nHoldfast-Pass-On: yes");
     String body = request.body == null ? "" : Json.stringify(request.body);
     if (request.body != null) {
       text.append("\r\nContent-Type: application/json\r\nContent-Length: ").append(body.getBytes(UTF_8).length);

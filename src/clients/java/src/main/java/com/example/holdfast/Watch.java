@@ -59,13 +59,10 @@ final class Watch {
     CompletableFuture<HoldfastException> checked = cluster.threads.call(why -> null, result -> {
       Scope scope = clientScope.child(() -> result.complete(HoldfastException.closed()));
       ended.thenRun(() -> cluster.threads.execute(scope::close));
-      cluster.idCheck.run(scope, () -> {
-        result.complete(cluster.idCheck.mismatch());
-        cluster.discover(scope);
-      });
+      cluster.idCheck.run(scope, result::complete);
     });
     try {
-      if (Threads.await(checked) != null) {
+      if (Threads.await(checked) != null && !isTransient(checked.join())) {
         throw checked.join().copy();
       }
       for (long cursor = since; ; ) {

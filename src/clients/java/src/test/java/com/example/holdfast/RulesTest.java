@@ -15,6 +15,7 @@ import java.util.Locale;
 import java.util.Map;
 import java.util.Set;
 import java.util.TreeSet;
+import java.util.function.Function;
 import java.util.stream.Collectors;
 import org.junit.Test;
 import org.junit.runner.RunWith;
@@ -28,11 +29,10 @@ public final class RulesTest {
       rule("retries/backoff", RulesTest::backoff),
       rule("retries/permanent", given -> Map.of("isPermanent", Verdict.isPermanent(responseOf(given)))),
       rule("retries/limits", RulesTest::limits),
-      rule("keepalives/rotation", RulesTest::rotation),
+      rule("addresses/table", RulesTest::table),
       rule("keepalives/hedge", given -> Map.of("pauseMs", Copies.hedgeMs(given.number("leftMs")))),
       rule("keepalives/copies", RulesTest::copies),
       rule("keepalives/retry", RulesTest::retry),
-      rule("keepalives/handshake", RulesTest::handshake),
       rule("keepalives/lapse", RulesTest::lapse),
       rule("leases/lease", RulesTest::lease),
       rule("leases/revoke", RulesTest::revoke),
@@ -98,25 +98,33 @@ public final class RulesTest {
     return Map.of("pauseMs", Backoff.pauseMs(pauses, given.number("ceilingMs"), given.number("retryAfterMs")));
   }
 
-  private static Map<String, ?> rotation(Json given) {
-    Rotation rotation = new Rotation();
-    List<String> candidates = stringsOf(given, "candidates");
+  private static Map<String, ?> table(Json given) {
+    AddressTable table = new AddressTable(stringsOf(given, "configured"));
+    stringsOf(given, "discovered").forEach(table::at);
+    table.all.forEach(each -> each.node = each.url.substring(0, 1));
     List<String> chosen = new ArrayList<>();
     List<String> closed = new ArrayList<>();
     for (Json step : given.list("steps")) {
       String action = step.string("do");
-      String address = step.string("address");
-      if (action.equals("pick")) {
-        chosen.add(rotation.pick(candidates, stringsOf(step, "started"), stringsOf(step, "pending")));
-      } else if (action.equals("grow")) {
-        chosen.add(rotation.grow(candidates, step.number("nowMs")));
-      } else if (action.equals("renewed")) {
-        closed.addAll(rotation.recordRenewal(address, step.string("node"), step.number("keepAliveNodes")));
+      long now = step.number("nowMs");
+      Function<String, List<Address>> all =
+          key -> stringsOf(step, key).stream().map(table::at).collect(Collectors.toList());
+      if (action.equals("call") || action.equals("keepalive")) {
+        chosen.add(table.pick(action.equals("keepalive"), all.apply("tried"), all.apply("pending")).url);
+      } else if (action.equals("grow") || action.equals("connect")) {
+        table.recordLatency(action.equals("grow") && !step.isTrue("isQuiet") ? 2_000 : 0, true, now);
+        boolean mayOpen = action.equals("connect") || table.mayGrow(table.size, now, 1);
+        chosen.add(table.nextToOpen(now, action.equals("connect"), each -> mayOpen).map(each -> each.url).orElse(null));
+      } else if (action.equals("resize")) {
+        table.resize(step.number("keepAliveNodes")).forEach(each -> closed.add(each.url));
+      } else if (action.equals("up")) {
+        table.at(step.string("address")).isTrusted = true;
+        table.recordSuccess(table.at(step.string("address")), step.number("term"), step.string("leader"));
       } else {
-        rotation.recordFailure(address, Rotation.State.valueOf(action.toUpperCase(Locale.ROOT)), step.number("nowMs"));
+        Address.State state = Address.State.valueOf(action.toUpperCase(Locale.ROOT));
+        table.at(step.string("address")).recordFailure(state, now, null);
       }
     }
-    Collections.sort(closed);
     return Map.of("chosen", chosen, "closed", closed);
   }
 
@@ -132,10 +140,6 @@ public final class RulesTest {
   private static Map<String, ?> retry(Json given) {
     int pauses = (int) given.number("pauses");
     return Map.of("pauseMs", Copies.retryMs(pauses, given.isTrue("hasUntried"), given.number("retryAfterMs")));
-  }
-
-  private static Map<String, ?> handshake(Json given) {
-    return Map.of("stalledMs", Handshakes.stalledMs(given.number("replacements")));
   }
 
   private static Map<String, ?> lapse(Json given) {

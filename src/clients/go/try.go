@@ -1,0 +1,194 @@
+package holdfast
+
+// A try sends a request once, to one address. Its result updates the address table.
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"slices"
+	"time"
+)
+
+// overdueMax is how long a node that hangs can delay a new client. With 2 s, the clients of a slow cluster keep each other out.
+const overdueMax = 5 * time.Second
+
+// activity is the part of an address that the table's rules do not read.
+type activity struct {
+	failure          error
+	ignoresPrefix    bool   // A node or gateway has shown that it has no route under the address's path.
+	hasWorkingPrefix bool   // A node has served a request under that path.
+	short            []*try // In flight, and no long polls.
+	slow             []*try // See failover.go.
+	query            *try   // See discovery.go.
+	isWatched        bool
+}
+
+// The mutex of nodes guards a try's last five fields.
+type try struct {
+	request
+	address *address
+	sent    time.Time
+	done    chan struct{}
+	abandon context.CancelCauseFunc // Set if the failover watch covers it.
+
+	overdueAt   time.Time
+	term        int64 // With leader, what the client knew last.
+	leader      string
+	isUnreached bool // It has waited for slowAfter for the address's first TCP connection.
+	isOver      bool
+}
+
+// newTry requires the mutex.
+func (n *nodes) newTry(a *address, r request) *try {
+	t := &try{request: r, address: a, sent: time.Now(), done: make(chan struct{}), term: n.table.term, leader: n.table.leader}
+	t.overdueAt = t.sent.Add(r.held + min(r.timeout/2, overdueMax))
+	return t
+}
+
+func (t *try) isOverdue() bool { return t.isUnreached || time.Now().After(t.overdueAt) }
+
+// exchange returns an error, and no body, unless a node of this cluster responded or a gateway redirected.
+func (n *nodes) exchange(ctx context.Context, t *try, timeout time.Duration) (result response, err error) {
+	defer n.endTry(t)
+	if ahead, wait := n.beginTry(t, timeout); ahead != nil {
+		sleepUnless(ctx, wait, ahead.done)
+	}
+	for result.verdict = noRoute; result.verdict == noRoute; {
+		n.mutex.Lock()
+		d, cluster := destination{base: t.address.url, onUnreached: func() { n.recordUnreached(t) }}, n.cluster
+		if t.address.ignoresPrefix {
+			d.base, _ = addressOf(d.base)
+		}
+		if t.cluster != nil {
+			cluster = t.cluster
+		}
+		d.clusterID = cluster.id
+		n.mutex.Unlock()
+
+		result, err = n.sendAuthenticated(t.request, func(token string) (response, error) {
+			return n.send(ctx, d, t.request, token, timeout-time.Since(t.sent))
+		})
+		if err != nil && ctx.Err() != nil {
+			return response{}, err
+		}
+		result, err = n.record(t, hasPrefix(d.base), result, err)
+	}
+	return result, err
+}
+
+// beginTry returns a try to wait for, or nil. A client with one caller then needs one connection, even if the node is slow.
+func (n *nodes) beginTry(t *try, timeout time.Duration) (ahead *try, wait time.Duration) {
+	n.mutex.Lock()
+	defer n.mutex.Unlock()
+	a := t.address
+	if len(a.short) == 1 && a.state != stateSilent {
+		// Even a quiet cluster holds a keepalive until its next heartbeat.
+		if other := a.short[0]; t.isBackground() || other.isDiscovery || other.isRenewal && !n.table.isQuiet {
+			ahead = other
+		}
+	}
+	if t.held == 0 {
+		a.short = append(a.short, t)
+	}
+	return ahead, n.table.turnWait(timeout)
+}
+
+func (n *nodes) endTry(t *try) {
+	n.mutex.Lock()
+	defer n.mutex.Unlock()
+	a, isThis := t.address, func(each *try) bool { return each == t }
+	a.short, a.slow, t.isOver = slices.DeleteFunc(a.short, isThis), slices.DeleteFunc(a.slow, isThis), true
+	close(t.done)
+}
+
+func (n *nodes) recordUnreached(t *try) {
+	n.mutex.Lock()
+	defer n.mutex.Unlock()
+	t.isUnreached = !t.address.isOpen()
+	n.abandonOvertaken()
+	n.maybeConnectBeside(t.address)
+}
+
+func (n *nodes) record(t *try, hasPrefix bool, result response, err error) (response, error) {
+	n.mutex.Lock()
+	defer n.mutex.Unlock()
+	a := t.address
+	if err == nil {
+		result.verdict, result.needsToken = classify(result, n.cluster.id, hasPrefix)
+	}
+	if result.verdict == notNode && hasPrefix && !a.hasWorkingPrefix && !result.needsToken && !isTransientStatus(result.status) {
+		result.verdict = noRoute // The path may be a stray one, at a gateway that routes only /v1/.
+	}
+	switch result.verdict {
+	case noResponse:
+		var failure net.Error
+		if why, _ := explain(a.url, err); errors.As(err, &failure) && failure.Timeout() {
+			n.recordFailure(a, stateSilent, why)
+		} else {
+			n.recordFailure(a, stateFailed, why)
+		}
+		return response{}, err
+	case noRoute:
+		a.ignoresPrefix = true
+		return response{verdict: noRoute}, nil
+	case notNode:
+		a.ignoresPrefix = false // A gateway may have been reconfigured.
+		n.recordFailure(a, stateFailed, fmt.Errorf("%s responded with %d, but is not a Holdfast node", a.url, result.status))
+		return response{verdict: notNode, status: result.status, needsToken: result.needsToken, token: result.token}, a.failure
+	case otherCluster:
+		n.recordFailure(a, stateFailed, fmt.Errorf("%s belongs to another cluster", a.url))
+		if a.isTrusted = slices.Contains(n.given, a.url); a.isTrusted {
+			n.maybeSurvey()
+		}
+		return response{verdict: otherCluster, cluster: result.reportedCluster()}, a.failure
+	}
+	a.hasWorkingPrefix = a.hasWorkingPrefix || hasPrefix && result.node != ""
+	n.recordResponse(t, result)
+	return result, nil
+}
+
+// The callers of the remaining methods hold the mutex.
+
+func (n *nodes) recordFailure(a *address, state addressState, why error) {
+	a.failure = why
+	n.table.recordFailure(a, state, time.Now())
+}
+
+func (n *nodes) recordResponse(t *try, result response) {
+	a, isView := t.address, len(result.Members) > 0
+	a.isTrusted, a.node, a.failure = true, result.node, nil
+	if n.cluster.id == "" {
+		n.cluster.id = result.cluster
+	}
+	if result.cluster != "" {
+		n.hasNewNode.Store(true)
+	}
+	if isTLS(a.url) {
+		n.plain = nil
+	}
+	if result.verdict != retryable && n.respondedAt.IsZero() {
+		n.respondedAt = time.Now()
+	}
+	if t.held == 0 {
+		n.table.recordLatency(time.Since(t.sent), result.verdict == final, time.Now())
+	}
+	if isView {
+		n.adoptMembers(result.clusterView)
+	}
+	switch {
+	case result.Reason == "connections", t.isRenewal && result.needsToken: // Another node may accept it.
+		n.recordFailure(a, stateFailed, nil)
+	case result.verdict != final, isView && result.Leader == "":
+		n.recordFailure(a, stateRejecting, nil)
+	case result.status >= http.StatusBadRequest: // A follower rejects some requests itself, even without a leader.
+		n.table.recordSuccess(a, a.term, "")
+	case t.isDirect || t.method == "GET" || result.isProxied:
+		n.table.recordSuccess(a, result.term, result.Leader)
+	default:
+		n.table.recordSuccess(a, result.term, result.node)
+	}
+	n.abandonOvertaken()
+}

@@ -1,0 +1,69 @@
+package com.example.holdfast;
+
+import java.util.ArrayList;
+import java.util.List;
+
+/** One row of the {@link AddressTable}. Confined to the loop. */
+final class Address {
+  /** The result of an address's latest try, best first. */
+  enum State {
+    UP,
+    /** A node returned a retryable error or a redirect, or knows no leader. */
+    REJECTING,
+    /** It was never tried, or its connections were closed as surplus. */
+    UNUSED,
+    /** A try fails quickly. */
+    FAILED,
+    /** A response is overdue, so another try would be expensive. */
+    SILENT
+  }
+
+  final String url;
+  State state = State.UNUSED;
+  /** It is configured, or a node of this cluster has responded there. */
+  boolean isTrusted;
+  /** The ID of the node that last responded there, or that advertises it. */
+  String node = "";
+  /** The term of its last success. */
+  long term;
+  /** Higher if a keepalive went there more recently. */
+  long turn;
+  long failedAt = Long.MIN_VALUE / 2;
+
+  // The table's rules do not read the rest.
+  HoldfastException failure;
+  /** A node or gateway has shown that it has no route under the address's path. */
+  boolean ignoresPrefix;
+  /** A node has served a request under that path. */
+  boolean hasWorkingPrefix;
+  /** The recent tries, except long polls. */
+  final List<Try> shortTries = new ArrayList<>();
+  /** The latest query of {@link Discovery}, or null. */
+  Try query;
+
+  Address(String url) {
+    this.url = url;
+  }
+
+  boolean isOpen() {
+    return state == State.UP || state == State.REJECTING;
+  }
+
+  boolean hasFailed() {
+    return state == State.FAILED || state == State.SILENT;
+  }
+
+  boolean isSameNode(Address other) {
+    return this == other || !node.isEmpty() && node.equals(other.node);
+  }
+
+  boolean isQueried() {
+    return query != null && query.scope.isOpen();
+  }
+
+  void recordFailure(State result, long now, HoldfastException why) {
+    state = result;
+    failedAt = now;
+    failure = why;
+  }
+}

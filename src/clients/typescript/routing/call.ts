@@ -1,0 +1,293 @@
+/**
+ * The send loop: retries one request until a response is definitive. Retries are idempotent, because every request
+ * carries its own IDs.
+ */
+import { sleep, untilAborted } from "../transport/abort.ts";
+import { needsToken, type TryFailure, type TryResult } from "../transport/classify.ts";
+import { jitter } from "../transport/host.ts";
+import type { ApiResponse } from "../values/responses.ts";
+import { Address } from "./address-table.ts";
+import type { Addresses, Try } from "./addresses.ts";
+import { backoffMs } from "./backoff.ts";
+import type { Discovery } from "./discovery.ts";
+import { mayFailFast } from "./fail-fast.ts";
+import type { FailoverWatch } from "./failover-watch.ts";
+import { RequestFailures } from "./request-failures.ts";
+import type { ApiRequest } from "./try.ts";
+
+export interface CallOptions {
+  /**
+   * Timeout for one request, including all tries. If the server may hold the request open, that time is
+   * added to the timeout.
+   */
+  readonly timeoutMs: number;
+  /**
+   * If true, a request uses its full timeout even if no endpoint is listening, because the nodes may start
+   * soon. Default: false.
+   */
+  readonly usesFullTimeout?: boolean;
+  /**
+   * A request fails after this many rounds in which every endpoint refused the connection. Default: 7, or
+   * about two seconds, and no limit once a node has responded.
+   */
+  readonly refusedRounds?: number;
+  /** Per-try timeout. Default: 5,000. */
+  readonly perTryMs?: number;
+  /** Aborting this signal rejects all in-flight requests with its reason. */
+  readonly ended?: AbortSignal;
+}
+
+/** The parts that a client's calls share. */
+export interface Routing {
+  readonly options: CallOptions;
+  readonly addresses: Addresses;
+  readonly discovery: Discovery;
+  readonly watch: FailoverWatch;
+}
+
+export const redirectsMax = 5;
+export const defaultRefusedRounds = 7;
+const defaultPerTryMs = 5000;
+
+/** The explanation for a session that was lost with its cluster. */
+export const replacedDetail = "The cluster was restored from a backup or replaced, which ended its sessions.";
+
+/** A keepalive's copy overrides the protected members. */
+export class Call {
+  latest: Try | undefined;
+  /** The addresses of its tries, the latest last. */
+  protected tried: Address[] = [];
+  readonly #routing: Routing;
+  readonly #request: ApiRequest;
+  readonly #isKeepAlive: boolean;
+  readonly #time: RequestTime;
+  readonly #failures = new RequestFailures();
+  /** The token is refreshed once for a node's 401, and once for a proxy's. */
+  #refreshedFor: readonly TryResult["kind"][] = [];
+  #redirects = 0;
+
+  constructor(routing: Routing, request: ApiRequest) {
+    this.#routing = routing;
+    this.#request = request;
+    this.#isKeepAlive = request.leaseLeftMs !== undefined;
+    this.#time = new RequestTime(request, routing.options);
+  }
+
+  /** Rejects with NoResponse, or with the signal's reason if it is aborted. */
+  async run(): Promise<ApiResponse> {
+    const { addresses, options } = this.#routing;
+    const [request, time, failures] = [this.#request, this.#time, this.#failures];
+    const { clusterId = addresses.clusterId, signal = options.ended } = request;
+    const { token } = addresses.host;
+    /** A response that `isEnough` rejected, kept in case no other node returns a better one. */
+    let fallback: ApiResponse | undefined;
+    for (let next: Address | undefined; ; ) {
+      signal?.throwIfAborted();
+      if (clusterId !== undefined && clusterId !== addresses.clusterId && usesSession(request))
+        return sessionReplaced;
+      const address: Address = next ?? this.pick([]);
+      const { limitMs, isCutShort } = time.nextTry();
+      const sentToken = typeof token === "object" ? token.current : undefined;
+      const attempt = this.#beginTry(address, limitMs);
+      const result = await this.send(attempt);
+      this.#endTry(attempt, result);
+      next =
+        needsToken(result) && (await this.#replaceToken(result, sentToken, signal)) ? address : undefined;
+      if (next !== undefined) continue;
+      if (result.kind === "response") {
+        fallback = result.response;
+        next = request.isEnough?.(fallback) === false ? this.#findUntried() : undefined;
+        if (next === undefined) return fallback;
+        continue;
+      }
+      const failure = result.kind === "redirect" ? this.#follow(address.url, result) : result.failure;
+      if (failure instanceof Address) {
+        next = failure;
+        continue;
+      }
+      if (failure.lacksTls === true && time.leftMs > 0 && addresses.maybeDropTls()) continue;
+      const pauseMs = attempt.isAbandoned ? 0 : this.pauseMsAfter(failure);
+      failures.add(address.url, failure, { isCutShort, hasResponded: addresses.respondedAtMs !== undefined });
+      const isPermanent = failures.haveAllFailedPermanently(addresses.usable.map(({ url }) => url));
+      if (pauseMs >= time.leftMs || (!this.#isKeepAlive && (isPermanent || this.#isNothingListening()))) {
+        if (fallback !== undefined) return fallback;
+        const tried = new Set(this.tried.map(({ url }) => url));
+        throw failures.toError((isPermanent ? undefined : failures.mostInformative()) ?? failure, tried);
+      }
+      this.#redirects = 0;
+      time.spend(pauseMs);
+      await sleep(pauseMs, signal, addresses.host);
+      if (fallback !== undefined) next = this.#findUntried();
+      else if (attempt.isAbandoned) next = addresses.table.pick(false);
+      // A handshake would only add to the overload.
+      else if (failure.reason === "requests" && time.leftMs > time.totalMs / 4) next = address;
+    }
+  }
+
+  protected pick(pending: readonly Address[]): Address {
+    const { addresses, discovery } = this.#routing;
+    const address = addresses.table.pick(this.#isKeepAlive, this.tried, pending);
+    // No candidate has served the request.
+    if (this.tried.includes(address))
+      discovery.connect(true, (each) => !addresses.table.candidates(this.#isKeepAlive).includes(each));
+    return address;
+  }
+
+  protected send(attempt: Try): Promise<TryResult> {
+    attempt.slow = () => this.#routing.watch.add(attempt);
+    return this.#routing.addresses.send(attempt);
+  }
+
+  /** There is no delay until every node has been tried. Between such rounds, uses exponential backoff with jitter. */
+  protected pauseMsAfter({ retryAfterMs }: TryFailure): number {
+    const { table, host } = this.#routing.addresses;
+    const [{ count }, candidates] = [this.#failures, table.candidates(false)];
+    const pauseMs = backoffMs({ pauses: Math.floor(count / candidates.length), retryAfterMs });
+    if (retryAfterMs !== undefined) return pauseMs;
+    const isRoundOver =
+      (count + 1) % candidates.length === 0 && candidates.every((each) => this.tried.includes(each));
+    return isRoundOver ? 2 * pauseMs * jitter(host) : 0;
+  }
+
+  #beginTry(address: Address, limitMs: number): Try {
+    const { tried } = this;
+    if (tried.includes(address)) tried.splice(tried.indexOf(address), 1);
+    tried.push(address);
+    this.latest = this.#routing.addresses.createTry(address, this.#request, limitMs);
+    const { pollMs, path } = this.#request;
+    // The node may already proxy to a new leader, where abandoning the poll would cancel the claim.
+    if (this.#failures.count > 0 && pollMs && path.startsWith("/v1/claims/")) this.latest.term = 0;
+    return this.latest;
+  }
+
+  #endTry({ sentMs, timeoutMs, isQueued }: Try, { kind }: TryResult): void {
+    // A try takes longer than its timeout only if this process was too busy to run its timer.
+    this.#time.spend(Math.min(this.#routing.addresses.nowMs() - sentMs, timeoutMs));
+    if (isQueued !== true || kind === "response") return;
+    this.#failures.wasQueued = true;
+    this.#refreshedFor = [];
+    this.#time.restart();
+  }
+
+  /** Returns true if there is a new token to retry with. */
+  async #replaceToken(
+    { kind }: TryResult,
+    sent: string | undefined,
+    signal: AbortSignal | undefined,
+  ): Promise<boolean> {
+    const { token } = this.#routing.addresses.host;
+    if (typeof token !== "object" || this.#refreshedFor.includes(kind)) return false;
+    this.#refreshedFor = [...this.#refreshedFor, kind];
+    if (token.current === sent) await untilAborted(token.refresh(this.#time.leftMs), signal);
+    if (token.current !== sent) this.#time.restart();
+    return token.current !== sent;
+  }
+
+  #findUntried(): Address | undefined {
+    return this.#routing.addresses.usable.find((each) => !this.tried.includes(each));
+  }
+
+  /** Returns a redirect's target, or why the next try cannot go there. */
+  #follow(
+    via: string,
+    { origin, clusterId }: Extract<TryResult, { readonly kind: "redirect" }>,
+  ): Address | TryFailure {
+    const { addresses, discovery } = this.#routing;
+    this.#failures.isAnyReached = true;
+    // That would expose the client's IDs in cleartext.
+    const isDowngrade = via.startsWith("https:") && !origin.startsWith("https:");
+    const target = isDowngrade ? undefined : addresses.table.at(origin);
+    if (target?.isTrusted === false) discovery.connect(true, (each) => each === target);
+    else if (target !== undefined && !(target.hasFailed && this.tried.includes(target)))
+      return ++this.#redirects <= redirectsMax ? target : redirectLoop(via);
+    // A node that reports its cluster proxies every route, so it redirects only if it cannot reach the leader.
+    if (clusterId !== undefined) return noRoute(via, origin);
+    if (target === undefined) return downgrade(via, origin);
+    const text = `${via} redirected to the leader at ${origin}, which failed: ${target.failure?.text ?? "no response"}`;
+    return { kind: "broken", text, via, code: undefined, retryAfterMs: undefined, isUnsent: true };
+  }
+
+  #isNothingListening(): boolean {
+    const { addresses, options } = this.#routing;
+    const { refusedRounds, usesFullTimeout: hasTimeout = false } = options;
+    const { isAnyReached: hasListener, count } = this.#failures;
+    // An explicit `refusedRounds` also applies to a cluster that is restarting.
+    const hasResponded = addresses.respondedAtMs !== undefined && refusedRounds === undefined;
+    const countMax = (refusedRounds ?? defaultRefusedRounds) * addresses.usable.length;
+    return count >= countMax && mayFailFast({ hasResponded, hasTimeout, hasListener });
+  }
+}
+
+/** Returns true if the request acts on a session that already exists. */
+function usesSession({ path, body = {}, sessionId }: ApiRequest): boolean {
+  if (path === "/v1/sessions") return false;
+  return path.startsWith("/v1/sessions/") || sessionId !== undefined || "sessionId" in body;
+}
+
+const replacedProblem = { status: 410, code: "session-expired", detail: replacedDetail };
+/**
+ * The result of a request whose cluster has been replaced. The request is not sent, because a named holder's
+ * session has the same ID in every cluster.
+ */
+const sessionReplaced: ApiResponse = {
+  status: 410,
+  body: replacedProblem,
+  text: JSON.stringify(replacedProblem),
+};
+
+/** The remaining time budget of one request, across all tries. */
+class RequestTime {
+  leftMs: number;
+  readonly totalMs: number;
+  readonly #perTryMs: number;
+
+  constructor(request: ApiRequest, options: CallOptions) {
+    const {
+      pollMs = 0,
+      timeoutMs = options.timeoutMs,
+      perTryMs = options.perTryMs ?? defaultPerTryMs,
+    } = request;
+    this.totalMs = timeoutMs + pollMs;
+    this.#perTryMs = Math.min(perTryMs, timeoutMs) + pollMs;
+    this.leftMs = this.totalMs;
+  }
+
+  nextTry(): { readonly limitMs: number; readonly isCutShort: boolean } {
+    const limitMs = Math.max(1, Math.min(this.#perTryMs, this.leftMs));
+    return { limitMs, isCutShort: limitMs !== this.#perTryMs };
+  }
+
+  spend(ms: number): void {
+    this.leftMs -= ms;
+  }
+
+  /**
+   * Resets the time budget after the request has waited in a node's queue, so that there is time to fail
+   * over.
+   */
+  restart(): void {
+    this.leftMs = this.totalMs;
+  }
+}
+
+function downgrade(from: string, to: string): TryFailure {
+  const text = `${from} redirected to the leader at ${to}, which does not use TLS: the redirect was not followed`;
+  return {
+    kind: "foreign",
+    text,
+    code: undefined,
+    retryAfterMs: undefined,
+    isUnsent: true,
+    isPermanent: true,
+  };
+}
+
+function noRoute(origin: string, leader: string): TryFailure {
+  const text = `Neither ${origin} nor this client can reach the leader at ${leader}.`;
+  return { kind: "responded", text, code: "no-leader", retryAfterMs: undefined };
+}
+
+function redirectLoop(origin: string): TryFailure {
+  const text = `redirect loop between ${origin} and other nodes`;
+  return { kind: "responded", text, code: "no-leader", retryAfterMs: undefined };
+}

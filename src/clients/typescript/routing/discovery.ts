@@ -1,0 +1,91 @@
+/**
+ * A background query fetches the members from one address, and leaves a connection to it open. Packets to an advertised
+ * address may be dropped, as behind a load balancer, so no request goes there before such a query has succeeded.
+ */
+import type { KeepAliveView } from "../../../api/types.ts";
+import { jitter } from "../transport/host.ts";
+import { type ApiResponse, viewOf } from "../values/responses.ts";
+import type { Address, AddressFilter } from "./address-table.ts";
+import { type Addresses, clusterQuery, type Try } from "./addresses.ts";
+import { type ApiRequest, overdueMsMax } from "./try.ts";
+
+/** This many calls through a follower make a connection to the leader worth its handshake. */
+const proxiedCallsMax = 16;
+
+export class Discovery {
+  /** The client's requests. */
+  inFlight = 0;
+  readonly #addresses: Addresses;
+  readonly #queries = new Map<Address, { readonly attempt: Try; readonly ended: Promise<unknown> }>();
+  /** In a row. */
+  #proxiedCalls = 0;
+
+  constructor(addresses: Addresses) {
+    this.#addresses = addresses;
+  }
+
+  /** Follows each served request. */
+  maintain({ address, request, sentMs }: Try, response: ApiResponse): void {
+    const addresses = this.#addresses;
+    const { table } = addresses;
+    const renewal = request.leaseLeftMs === undefined ? undefined : viewOf<Partial<KeepAliveView>>(response);
+    const { configurationIndex = addresses.configurationIndex } = renewal ?? {};
+    if (configurationIndex !== addresses.configurationIndex || sentMs >= addresses.discoverAtMs)
+      void this.refresh(address);
+    if (renewal !== undefined) {
+      for (const each of table.resize(renewal.keepAliveNodes))
+        addresses.host.closeIdle?.(addresses.baseOf(each));
+      this.maybeGrow(table.size, { ...clusterQuery, signal: request.signal });
+    } else if (address.node === table.leader || configurationIndex === undefined) this.#proxiedCalls = 0;
+    else if (++this.#proxiedCalls % proxiedCallsMax === 0 && table.isQuiet) {
+      if (table.leader === undefined) void this.refresh(address);
+      else this.connect(false, (each) => each.node === table.leader);
+    }
+  }
+
+  refresh(address: Address): Promise<unknown> {
+    // A success postpones it further.
+    this.#addresses.discoverAtMs = this.#addresses.nowMs() + overdueMsMax;
+    return this.#query(address, clusterQuery);
+  }
+
+  maybeGrow(wanted: number, query: ApiRequest): void {
+    const { table, host } = this.#addresses;
+    if (table.mayGrow(wanted, this.#addresses.nowMs(), () => jitter(host)))
+      this.connect(false, () => true, query);
+  }
+
+  /** Opens the best matching address, unless another one is still within its time. */
+  connect(isUrgent: boolean, matches: AddressFilter, query: ApiRequest = clusterQuery): void {
+    const [addresses, queries] = [this.#addresses, this.#queries];
+    for (const [{ state }, { attempt }] of queries)
+      if (state === "unused" && !addresses.isOverdue(attempt)) return;
+    const next = addresses.table.nextToOpen(
+      addresses.nowMs(),
+      isUrgent,
+      (each) => !queries.has(each) && matches(each),
+    );
+    if (next !== undefined) void this.#query(next, query);
+  }
+
+  /** A pending TCP connection would keep the process alive. A query with a signal ends with its session. */
+  abandonUnreached(): void {
+    if (this.inFlight > 0) return;
+    for (const { attempt } of this.#queries.values())
+      if (attempt.isUnreached && attempt.request.signal === undefined) attempt.giveUp?.();
+  }
+
+  #query(address: Address, query: ApiRequest): Promise<unknown> {
+    const pending = this.#queries.get(address);
+    if (pending !== undefined) return pending.ended;
+    const attempt = this.#addresses.createTry(address, { ...query, isIdle: true }, 2 * overdueMsMax);
+    attempt.unreached = () => {
+      attempt.isUnreached = !address.isOpen;
+      this.abandonUnreached();
+    };
+    const forget = (): boolean => this.#queries.delete(address);
+    const ended = this.#addresses.send(attempt).then(forget, forget);
+    this.#queries.set(address, { attempt, ended });
+    return ended;
+  }
+}

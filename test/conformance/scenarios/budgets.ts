@@ -1,0 +1,96 @@
+/** Handshakes are the scarce resource when a fleet starts, so a slow cluster must not make a client need more. */
+import { expect } from "vitest";
+import { pause } from "../../support/wait.ts";
+import { dropPacketsAt } from "../black-hole.ts";
+import { succeeded } from "../driver.ts";
+import type { ClientProxy } from "../proxy.ts";
+import { type Scenario, startCluster } from "../scene.ts";
+
+const defaultTtlMs = 15_000;
+
+function expectWithin({ used }: ClientProxy, budget: ClientProxy["used"]): void {
+  expect(used.connections, "connections").toBeLessThanOrEqual(budget.connections);
+  expect(used.requests, "requests").toBeLessThanOrEqual(budget.requests);
+}
+
+function budgetsWith(delayMs: number): readonly Scenario[] {
+  const when = delayMs === 0 ? "" : ", when every response takes 2 s";
+  return [
+    {
+      title: `stays within its budget for a first lock${when}`,
+      needs: ["failover"],
+      async run(scene) {
+        const { client, proxy } = await scene.client();
+        proxy.responseDelayMs = delayMs;
+
+        const hold = await client.lock(scene.name("a"));
+        expectWithin(proxy, { connections: 1, requests: 4 });
+
+        await client.release(hold);
+        // A run also closes its session, and gives each of those requests only 2 s.
+        expectWithin(proxy, { connections: delayMs === 0 ? 1 : 2, requests: 7 });
+      },
+    },
+    {
+      title: `stays within its budget for a wait${when}`,
+      needs: ["failover"],
+      async run(scene) {
+        const { client, proxy } = await scene.client();
+        proxy.responseDelayMs = delayMs;
+        const rival = await scene.operator.compete(scene.name("a"));
+        const wait = client.request(scene.name("a"));
+        await scene.untilQueued(scene.name("a"));
+        await pause(3_000);
+
+        await rival.release();
+        await client.release(await succeeded(wait));
+
+        // The wait and the failover poll each occupy one, and may do so at both nodes if the client moves to the leader.
+        expectWithin(proxy, { connections: 5, requests: 14 });
+      },
+    },
+    {
+      title: `stays within its budget for an idle minute and a failover${when}`,
+      isCostly: true,
+      needs: ["failover"],
+      cluster: startCluster,
+      timeoutMs: 150_000,
+      async run(scene) {
+        const { client, proxy } = await scene.client({ ttlMs: defaultTtlMs });
+        proxy.responseDelayMs = delayMs;
+        const hold = await client.lock(scene.name("a"));
+
+        await pause(60_000);
+        // TypeScript's renewal thread has its own three.
+        expectWithin(proxy, { connections: 4, requests: 56 });
+
+        await (await scene.cluster.leader()).kill();
+        await pause(defaultTtlMs);
+        // The proxy also accepts connections for the dead node.
+        expectWithin(proxy, { connections: 8, requests: 80 });
+        expect(await client.holds(hold)).toBe(true);
+      },
+    },
+  ];
+}
+
+export const budgets: readonly Scenario[] = [
+  ...budgetsWith(0),
+  ...budgetsWith(2_000),
+  {
+    title:
+      "gets its first lock within a short timeout although a firewall drops the packets to most endpoints",
+    isCostly: true,
+    needs: ["failover"],
+    async run(scene) {
+      const dropped = await scene.cluster.spareAddresses(3);
+      scene.defer(await dropPacketsAt(dropped.map((address) => Number(address.split(":")[1]))));
+      const nodeUrls = [...dropped.map((address) => `http://${address}`), scene.cluster.node("n1").url];
+      const { client } = await scene.client({ nodeUrls, timeoutMs: 4_000 });
+
+      const { fence } = await client.lock(scene.name("a"));
+
+      expect((await scene.operator.holderOf(scene.name("a"))).fence).toBe(fence);
+    },
+  },
+];
