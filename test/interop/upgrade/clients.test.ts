@@ -1,4 +1,4 @@
-/** The clients and the CLI work with the nodes of the last two releases, and the other way around. */
+/** The clients and the CLI work with the nodes of each release since 0.4.0, and the other way around. */
 import { execFileSync } from "node:child_process";
 import { join } from "node:path";
 import { it, onTestFinished } from "vitest";
@@ -18,7 +18,7 @@ import { startCluster } from "./releases.ts";
 
 const ttlMs = 12_000;
 
-for (const release of releases.slice(-2))
+for (const release of releases.slice(releases.indexOf("9fe79396")))
   it(`clients and nodes of this build and of release ${release} keep holds and waits through a failover`, async ({
     skip,
   }) => {
