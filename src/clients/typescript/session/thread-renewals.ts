@@ -69,7 +69,7 @@ export function serveRenewals(
   };
 }
 
-function requestsTo({ clock, createHost, known }: ThreadState, task: RenewalTask): Requests {
+function requestsTo({ clock, createHost, known, reports }: ThreadState, task: RenewalTask): Requests {
   const { configured: endpoints, clusterId, isAnonymous, lease, trust, hasSupplier, port } = task;
   const create = (token: ClientHost["token"]): Requests => {
     if (task.acceptedToken !== undefined) fallbackOf(token)?.accept(task.acceptedToken);
@@ -81,6 +81,9 @@ function requestsTo({ clock, createHost, known }: ThreadState, task: RenewalTask
       isAnonymous,
       timeoutMs: lease.leaseMs,
       learnEveryMs,
+      onMembers: () => {
+        for (const report of reports) report();
+      },
       host,
     });
     requests.adopt(task.endpoints, task.origin);
