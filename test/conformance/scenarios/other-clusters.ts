@@ -27,6 +27,22 @@ export const otherClusters: readonly Scenario[] = [
     },
   },
   {
+    title: "checks an advertised first endpoint if it has reached the cluster at another address",
+    isCostly: true,
+    needs: ["failover"],
+    async run(scene) {
+      const { urls } = scene.cluster;
+      let count = 0;
+      const spell = (url: string): string => (count++ === 0 ? url : url.replace("127.0.0.1", "localhost"));
+      const { client, proxy } = await scene.client({ spell });
+      proxy.divert(urls.slice(0, 1), await startOther(scene));
+
+      await client.request(scene.name("a")).reply;
+
+      expect(await scene.operator.heldUnder(scene.prefix)).toEqual([]);
+    },
+  },
+  {
     title: "never uses another cluster at an advertised address",
     needs: ["failover"],
     async run(scene) {

@@ -69,8 +69,9 @@ class Nodes:
                 query = first.query
                 return first.state is State.SILENT or bool(query and not query.is_over and query.is_overdue)
 
-            vouched = [url, *(origin_of(each.get("http", "")) for each in up)]
-            self.identity.check(view.cluster_id, vouched, is_first_overdue)
+            members = [origin_of(each.get("http", "")) for each in up]
+            # Behind a port forward, a member's address may lead to another cluster from here.
+            self.identity.check(view.cluster_id, members if url in members else [url], is_first_overdue)
         self.identity.check_not_mixed()
 
     def keep_alive(

@@ -90,10 +90,12 @@ final class ClusterIdCheck {
 
   /** The response vouches for its own address, and for those of the connected members. */
   private void checkOthers(Response view, Scope waiting, Runnable done) {
-    Set<String> vouched = new HashSet<>(Set.of(view.url));
+    Set<String> members = new HashSet<>();
     view.body.list("members").stream()
         .filter(each -> each.string("state").equals("up"))
-        .forEach(each -> vouched.add(Nodes.originOf(each.string("http"))));
+        .forEach(each -> members.add(Nodes.originOf(each.string("http"))));
+    // Behind a port forward, a member's address may lead to another cluster from here.
+    Set<String> vouched = members.contains(view.url) ? members : Set.of(view.url);
     Survey survey = new Survey();
     nodes.given.stream().filter(vouched::contains).forEach(url -> record(survey, url, view.reportedCluster()));
     List<String> others = new ArrayList<>(nodes.given);
