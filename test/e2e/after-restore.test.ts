@@ -6,7 +6,7 @@ import { Cluster, holdfast } from "../support/cluster.ts";
 import { argumentsOf } from "../support/manual.ts";
 import { until } from "../support/wait.ts";
 
-it.each(["ann's $job", "-x"])("the printed commands free job %s and clear its failure", async (lock) => {
+it.each(["ann's $job", "-x"])("the printed commands free job %s without faking a success", async (lock) => {
   const cluster = await Cluster.start({ size: 1, inProcess: true });
   onTestFinished(() => cluster.destroy());
   const node = cluster.node("n1");
@@ -26,7 +26,7 @@ it.each(["ann's $job", "-x"])("the printed commands free job %s and clear its fa
   await node.stop();
 
   const restore = ["cluster", "restore", file, "--config", cluster.configPath, "--id", "n1", "--data"];
-  const commands = (await cli(...restore, data)).stdout.match(/(?<=^ {2})holdfast (revoke|run) .*/gm) ?? [];
+  const commands = (await cli(...restore, data)).stdout.match(/(?<=^ {2})holdfast (revoke|why) .*/gm) ?? [];
   expect(JSON.parse((await cli(...restore, `${data}-json`, "-o", "json")).stdout)).toMatchObject({
     blocked: { count: 1, items: [{ names: [lock], command: commands[0] }] },
     jobs: { count: 1, items: [{ name: lock, command: commands[1] }] },
@@ -34,7 +34,9 @@ it.each(["ann's $job", "-x"])("the printed commands free job %s and clear its fa
   node.start({ data });
   await cluster.leader();
   expect([(await cli("try", "--", lock)).code, (await cli("jobs", "--check")).code]).toEqual([75, 1]);
-  for (const line of commands) expect(await cli(...argumentsOf(line))).toMatchObject({ code: 0 });
+  const [revoke = "", why = ""] = commands;
+  expect(await cli(...argumentsOf(revoke))).toMatchObject({ code: 0 });
+  expect((await cli(...argumentsOf(why))).stdout).toContain(lock);
 
-  expect([(await cli("try", "--", lock)).code, (await cli("jobs", "--check")).code]).toEqual([0, 0]);
+  expect([(await cli("try", "--", lock)).code, (await cli("jobs", "--check")).code]).toEqual([0, 1]);
 });
