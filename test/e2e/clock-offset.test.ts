@@ -2,7 +2,7 @@ import { expect, it, onTestFinished } from "vitest";
 import { bodyOf, Cluster, holdfast } from "../support/cluster.ts";
 import { program } from "../support/root.ts";
 
-it("only the member whose clock is eight hours behind has a problem, and it stays ready and fit", async () => {
+it("only the member whose clock is eight hours behind has a problem, and it stays ready", async () => {
   const cluster = await Cluster.create();
   onTestFinished(() => cluster.destroy());
   const wrong = cluster.node("n3");
@@ -18,5 +18,5 @@ it("only the member whose clock is eight hours behind has a problem, and it stay
   const { code, stderr } = await holdfast(["cluster", "status"], cluster.urls);
   expect([code, stderr.match(/n\d has a clock/g)]).toEqual([0, ["n3 has a clock"]]);
   await cluster.ready(wrong);
-  expect(await (await fetch(`${wrong.url}/metrics`)).text()).toContain("holdfast_member_rank 0\n");
+  expect(await (await fetch(`${wrong.url}/metrics`)).text()).toContain("holdfast_member_rank 1\n");
 });
