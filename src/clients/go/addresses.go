@@ -116,13 +116,13 @@ func (t *addressTable) candidates(isKeepAlive bool) []*address {
 // those of its tries in flight.
 func (t *addressTable) pick(isKeepAlive bool, tried, pending []*address) *address {
 	candidates := t.candidates(isKeepAlive)
-	copiesAt := func(a *address) int { return len(filter(pending, func(b *address) bool { return a == b })) }
-	// A second copy at an address needs another connection, and a third would leave none for the others.
-	copiesAllowed := 2
-	if slices.ContainsFunc(candidates, func(a *address) bool { return copiesAt(a) == 0 && a.state < stateFailed }) {
-		copiesAllowed = 1
+	hedgesAt := func(a *address) int { return len(filter(pending, func(b *address) bool { return a == b })) }
+	// A second hedge at an address needs another connection, and a third would leave none for the others.
+	hedgesAllowed := 2
+	if slices.ContainsFunc(candidates, func(a *address) bool { return hedgesAt(a) == 0 && a.state < stateFailed }) {
+		hedgesAllowed = 1
 	}
-	candidates = prefer(candidates, func(a *address) bool { return copiesAt(a) < copiesAllowed })
+	candidates = prefer(candidates, func(a *address) bool { return hedgesAt(a) < hedgesAllowed })
 	best := slices.MinFunc(candidates, func(a, b *address) int { return slices.Index(tried, a) - slices.Index(tried, b) })
 	if isKeepAlive {
 		t.turn++

@@ -39,12 +39,12 @@ func (n *nodes) keepAlive(ctx, session context.Context, r request) (response, er
 	return response{}, fmt.Errorf("%w: no node renewed the session", ErrUnavailable)
 }
 
-// hedge starts another copy if it may, and returns the addresses whose responses are overdue.
+// hedge starts another hedged request if it may, and returns the addresses whose responses are overdue.
 func (n *nodes) hedge(session context.Context, c *call, overdueAfter time.Duration, results chan response) (overdue []*address) {
 	n.mutex.Lock()
 	defer n.mutex.Unlock()
-	ages := make([]time.Duration, len(c.copies))
-	for i, each := range c.copies {
+	ages := make([]time.Duration, len(c.hedges))
+	for i, each := range c.hedges {
 		if t := each.try; t != nil && !t.isOver {
 			if ages[i] = time.Since(t.sent); ages[i] >= overdueAfter {
 				overdue = append(overdue, t.address)
@@ -53,14 +53,14 @@ func (n *nodes) hedge(session context.Context, c *call, overdueAfter time.Durati
 			}
 		}
 	}
-	if i, ok := nextCopy(ages, time.Since(c.respondedAt)); ok {
-		if i < len(c.copies) {
-			c.copies[i].cancel()
-			c.copies = slices.Delete(c.copies, i, i+1)
+	if i, ok := nextHedge(ages, time.Since(c.respondedAt)); ok {
+		if i < len(c.hedges) {
+			c.hedges[i].cancel()
+			c.hedges = slices.Delete(c.hedges, i, i+1)
 		}
 		ctx, cancel := context.WithCancel(session)
 		state := &retries{call: c, cancel: cancel}
-		c.copies = append(c.copies, state)
+		c.hedges = append(c.hedges, state)
 		go func() {
 			defer cancel()
 			if result, _ := n.retry(ctx, state); result.verdict == final {
@@ -78,7 +78,7 @@ func (n *nodes) endKeepAlive(c *call) {
 	n.mutex.Lock()
 	defer n.mutex.Unlock()
 	c.isOver.Store(true)
-	for _, each := range c.copies {
+	for _, each := range c.hedges {
 		if each.try != nil && !each.try.isOver {
 			time.AfterFunc(overdueMax, each.cancel)
 		} else {

@@ -136,7 +136,7 @@ func TestAloneSharesOneFailoverPollBetweenConsecutiveSlowTries(t *testing.T) {
 	until(func() bool { return mocks[1].closed.Load() == 1 })
 }
 
-func TestAloneKeepsThreeCopiesUntilTheSessionEnds(t *testing.T) {
+func TestAloneKeepsThreeHedgesUntilTheSessionEnds(t *testing.T) {
 	t.Parallel()
 	n, mocks := mockNodes(t, 1)
 	mocks[0].isSilent.Store(true)
@@ -144,7 +144,7 @@ func TestAloneKeepsThreeCopiesUntilTheSessionEnds(t *testing.T) {
 	k := &call{request: renewalOf(n), begun: time.Now()}
 	for i, begun := int32(1), time.Now(); i <= 5; i++ {
 		n.mutex.Lock()
-		for _, c := range k.copies { // Makes every try old enough to be replaced.
+		for _, c := range k.hedges { // Makes every try old enough to be replaced.
 			c.try = &try{address: c.try.address, sent: begun}
 		}
 		n.mutex.Unlock()

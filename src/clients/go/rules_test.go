@@ -100,10 +100,10 @@ var rules = map[string]rule{
 
 	"addresses/table": ruleOf(runTable),
 
-	"keepalives/hedge": ruleOf(func(given struct{ LeftMs int64 }) object {
+	"keepalives/pause": ruleOf(func(given struct{ LeftMs int64 }) object {
 		return object{"pauseMs": hedgePause(milliseconds(given.LeftMs)).Milliseconds()}
 	}),
-	"keepalives/copies": ruleOf(func(given struct {
+	"keepalives/hedges": ruleOf(func(given struct {
 		PendingMs []int64
 		SilentMs  *int64
 	}) object {
@@ -114,10 +114,10 @@ var rules = map[string]rule{
 		if given.SilentMs != nil {
 			silence = milliseconds(*given.SilentMs)
 		}
-		if index, ok := nextCopy(ages, silence); !ok {
+		if index, ok := nextHedge(ages, silence); !ok {
 			return object{"action": "wait"}
 		} else if index < len(ages) {
-			return object{"action": "replace", "copy": index}
+			return object{"action": "replace", "hedge": index}
 		}
 		return object{"action": "add"}
 	}),
@@ -125,7 +125,7 @@ var rules = map[string]rule{
 		Pauses, RetryAfterMs int64
 		HasUntried           bool
 	}) object {
-		return object{"pauseMs": copyPause(int(given.Pauses), given.HasUntried, milliseconds(given.RetryAfterMs)).Milliseconds()}
+		return object{"pauseMs": hedgeRetryPause(int(given.Pauses), given.HasUntried, milliseconds(given.RetryAfterMs)).Milliseconds()}
 	}),
 	"keepalives/lapse": ruleOf(func(given struct {
 		RenewedAgoMs, StalledMs int64

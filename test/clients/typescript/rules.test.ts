@@ -5,17 +5,17 @@ import { describe, expect, it } from "vitest";
 import { holdPolicyOf } from "../../../src/clients/typescript/acquire/hold-policy.ts";
 import { deliveryOf, hasTermFailed, outcomeOf } from "../../../src/clients/typescript/acquire/outcome.ts";
 import { createClaims } from "../../../src/clients/typescript/protocol/claims.ts";
-import type { JobReport } from "../../../src/clients/typescript/protocol/job-reports.ts";
+import type { OutcomeReport } from "../../../src/clients/typescript/protocol/job-reports.ts";
 import { type AddressState, AddressTable } from "../../../src/clients/typescript/routing/address-table.ts";
 import { type Backoff, backoffMs } from "../../../src/clients/typescript/routing/backoff.ts";
 import { redirectsMax } from "../../../src/clients/typescript/routing/call.ts";
-import {
-  type CopyFailure,
-  hedgeMs,
-  nextCopy,
-  retryMs,
-} from "../../../src/clients/typescript/routing/copies.ts";
 import { mayFailFast, type OutageFacts } from "../../../src/clients/typescript/routing/fail-fast.ts";
+import {
+  type HedgeFailure,
+  hedgeMs,
+  nextHedge,
+  retryMs,
+} from "../../../src/clients/typescript/routing/hedges.ts";
 import { RequestFailures } from "../../../src/clients/typescript/routing/request-failures.ts";
 import { createRequests, defaultTimeoutMs } from "../../../src/clients/typescript/routing/requests.ts";
 import { Survey } from "../../../src/clients/typescript/routing/survey.ts";
@@ -121,10 +121,10 @@ const rules: Readonly<Record<string, (given: never) => object>> = {
     return { chosen, closed };
   },
 
-  "keepalives/hedge": (given: { leftMs: number }) => ({ pauseMs: hedgeMs(given.leftMs) }),
-  "keepalives/copies": (given: { pendingMs: number[]; silentMs?: number }) =>
-    nextCopy(given.pendingMs, given.silentMs),
-  "keepalives/retry": (given: CopyFailure) => ({ pauseMs: retryMs(given) }),
+  "keepalives/pause": (given: { leftMs: number }) => ({ pauseMs: hedgeMs(given.leftMs) }),
+  "keepalives/hedges": (given: { pendingMs: number[]; silentMs?: number }) =>
+    nextHedge(given.pendingMs, given.silentMs),
+  "keepalives/retry": (given: HedgeFailure) => ({ pauseMs: retryMs(given) }),
   "keepalives/lapse": (given: Lapse) => ({ text: explainLapse(given) }),
 
   "leases/lease"({ grants, nowMs }: { grants: [GivenGrant, ...GivenGrant[]]; nowMs: number }) {
@@ -182,7 +182,7 @@ const rules: Readonly<Record<string, (given: never) => object>> = {
     reportsFailure: hasTermFailed({ hasThrown: work === "threw", isHeld: loss === undefined, isAskedToStop }),
   }),
 
-  "reports/delivery"(given: JobReport & { isNamedHolder?: boolean; isMonitored?: boolean }) {
+  "reports/delivery"(given: OutcomeReport & { isNamedHolder?: boolean; isMonitored?: boolean }) {
     const { isNamedHolder = false, isMonitored = false } = given;
     const policy = holdPolicyOf({
       claimId,

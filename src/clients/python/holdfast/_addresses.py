@@ -102,7 +102,7 @@ class AddressTable:
         """`tried` has the addresses of a request's earlier tries in order, and `pending` those in flight."""
         candidates = self.candidates(is_keepalive)
         if tried:
-            # A second copy at an address needs another connection, and a third would leave none for others.
+            # A second hedge at an address needs another connection, and a third would leave none for others.
             allowed = 1 if any(a not in pending and a.state < State.FAILED for a in candidates) else 2
             candidates = [each for each in candidates if pending.count(each) < allowed] or candidates
             order = {each: i for i, each in enumerate(tried)}

@@ -91,7 +91,7 @@ class Call:
             self._pauses, self._redirects = self._pauses + (pause > 0), 0
             self._sleep(pause)
 
-    # A keepalive's copy extends the next five methods.
+    # A keepalive's hedge extends the next five methods.
 
     def _pick(self, pending: list[Address]) -> Address:
         table, is_keepalive = self._routing.transport.table, self._request.is_keepalive

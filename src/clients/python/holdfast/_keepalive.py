@@ -1,8 +1,8 @@
 """One keepalive, from its first try to its first final response.
 
-It runs the send loop as up to three concurrent copies.
+It runs the send loop as up to three concurrent hedged requests, or hedges.
 The caller's thread sends the first, because every hand-over between threads waits for the GIL. Between its
-slices it starts the others, each on a thread, where a losing copy can finish and keep its connection.
+slices it starts the others, each on a thread, where a losing hedge can finish and keep its connection.
 """
 
 from __future__ import annotations
@@ -18,9 +18,9 @@ from ._addresses import Address
 from ._call import Call, Routing
 from ._classify import Reply, Unusable, Verdict
 from ._concurrency import start_thread
-from ._copies import hedge_seconds, next_copy, retry_seconds
 from ._endpoints import explain_failure, origin_of
 from ._errors import HoldfastError
+from ._hedges import hedge_seconds, next_hedge, retry_seconds
 from ._http import STALL_SECONDS, Request
 from ._identity import Cluster
 from ._signals import reraise_if_from_handler
@@ -46,11 +46,11 @@ class KeepAliveCall:
         self._request = request._replace(next_slice=self._next_slice)
         self._tried: list[Address] = []
         self._begun = time.monotonic()
-        self._first_wake = math.inf  # When the first copy's first wait ended.
+        self._first_wake = math.inf  # When the first hedge's first wait ended.
         self._end = self._begun + lease_left
         self._hedge_at = self._begun + hedge_seconds(lease_left)
-        self._own = _Copy(self)  # The one that the caller's thread sends.
-        self._copies = [self._own]  # Other threads read the list, so it is replaced, never modified.
+        self._own = _Hedge(self)  # The one that the caller's thread sends.
+        self._hedges = [self._own]  # Other threads read the list, so it is replaced, never modified.
         self._responded_at = -math.inf
         self._replies: list[tuple[Try | None, Reply]] = []  # The first one counts.
         self._done = threading.Event()
@@ -69,8 +69,8 @@ class KeepAliveCall:
                     self._sleep(own, self._hedge_at - time.monotonic())
         finally:
             self._done.set()
-            for copy in self._copies:
-                copy.abandon_at = time.monotonic() + OVERDUE_SECONDS_MAX
+            for hedge in self._hedges:
+                hedge.abandon_at = time.monotonic() + OVERDUE_SECONDS_MAX
         if not self._replies:
             raise HoldfastError("unavailable", "no node renewed the session")
         return self._replies[0]
@@ -82,42 +82,42 @@ class KeepAliveCall:
             return
         pause = hedge_seconds(self._left())
         self._hedge_at = now + pause
-        for copy in self._copies:
-            attempt = copy.pending
+        for hedge in self._hedges:
+            attempt = hedge.pending
             ages.append(now - attempt.sent if attempt else 0)
             if attempt and ages[-1] >= 0.9 * pause:
                 self._routing.transport.record_silence(attempt)
                 self._on_failure(attempt.address.url, "no response")
-        index = next_copy(ages, now - self._responded_at)
+        index = next_hedge(ages, now - self._responded_at)
         if index is not None:
-            self._start_copy(index)
+            self._start_hedge(index)
 
-    def _start_copy(self, index: int) -> None:
-        copy, others = _Copy(self), list(self._copies)
+    def _start_hedge(self, index: int) -> None:
+        hedge, others = _Hedge(self), list(self._hedges)
         if index < len(others):
             others.pop(index).abandon_at = -math.inf
-        self._copies = [*others, copy]
+        self._hedges = [*others, hedge]
         try:
-            start_thread(lambda: self._retry(copy), "keepalive")
+            start_thread(lambda: self._retry(hedge), "keepalive")
         except RuntimeError:  # The interpreter is exiting, or is out of threads.
             has_choice = len(self._routing.transport.table.candidates(True)) > 1
             if has_choice or self._own not in others:  # This thread moves on.
                 self._own.abandon_at = -math.inf
-                others = [copy, *(each for each in others if each is not self._own)]
-                self._own = copy
-            self._copies = others
+                others = [hedge, *(each for each in others if each is not self._own)]
+                self._own = hedge
+            self._hedges = others
 
-    def _retry(self, copy: _Copy) -> None:
+    def _retry(self, hedge: _Hedge) -> None:
         with contextlib.suppress(Abandoned, HoldfastError):
-            reply = copy.run()
-            self._replies.append((copy.attempt if reply.headers else None, reply))
+            reply = hedge.run()
+            self._replies.append((hedge.attempt if reply.headers else None, reply))
         if self._replies or self._is_over():
             self._done.set()
 
     def _next_slice(self) -> float:
-        """A copy is replaced only at a hedge, so it checks just after that."""
+        """A hedge is replaced only when the next is due, so it checks just after that."""
         until_hedge = math.inf if self._done.is_set() else max(0, self._hedge_at - time.monotonic())
-        if len(self._copies) > 1 and not self._done.is_set():  # Another copy's response must count in time.
+        if len(self._hedges) > 1 and not self._done.is_set():  # Another hedge's response must count in time.
             until_hedge = min(until_hedge, max(0, self._left()) / 20)
         return min(until_hedge + _REPLACED_CHECK_SECONDS, _STOP_CHECK_SECONDS)
 
@@ -127,17 +127,17 @@ class KeepAliveCall:
     def _is_over(self) -> bool:
         return self._done.is_set() or self._stop() or self._left() <= 0
 
-    def _sleep(self, copy: _Copy, seconds: float) -> None:
+    def _sleep(self, hedge: _Hedge, seconds: float) -> None:
         until = time.monotonic() + seconds
         while not self._is_over():
-            if copy is self._own:
+            if hedge is self._own:
                 self._maybe_hedge()
             if (left := until - time.monotonic()) <= 0:
                 return
             self._done.wait(min(left, self._next_slice()))
 
 
-class _Copy(Call):
+class _Hedge(Call):
     def __init__(self, call: KeepAliveCall) -> None:
         super().__init__(call._routing, call._request, call._cluster, call._left(), call._stop)
         self._call, self._tried = call, call._tried
@@ -145,7 +145,7 @@ class _Copy(Call):
         self.abandon_at = math.inf
 
     def _pick(self, pending: list[Address]) -> Address:
-        return super()._pick([attempt.address for each in self._call._copies if (attempt := each.pending)])
+        return super()._pick([attempt.address for each in self._call._hedges if (attempt := each.pending)])
 
     def _send(self, left: float) -> Reply:
         call, url, self.pending = self._call, self.attempt.address.url, self.attempt

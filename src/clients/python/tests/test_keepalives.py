@@ -49,7 +49,7 @@ def test_closes_connections_when_the_cluster_asks_for_one_node():
         until(lambda: sum(each.count_open() for each in mocks) == 1)
 
 
-def test_keeps_three_copies_until_the_session_ends(monkeypatch):
+def test_keeps_three_hedges_until_the_session_ends(monkeypatch):
     pauses, stop = iter([0.01] * 6), threading.Event()
     with mock_cluster(1) as (nodes, [node]), ThreadPoolExecutor() as threads:
         started = []
@@ -61,8 +61,8 @@ def test_keeps_three_copies_until_the_session_ends(monkeypatch):
 
         monkeypatch.setattr(_keepalive, "hedge_seconds", hedge_seconds)
         # Makes every try old enough to be replaced.
-        next_copy = _keepalive.next_copy
-        monkeypatch.setattr(_keepalive, "next_copy", lambda ages, quiet: next_copy([9] * len(ages), quiet))
+        next_hedge = _keepalive.next_hedge
+        monkeypatch.setattr(_keepalive, "next_hedge", lambda ages, quiet: next_hedge([9] * len(ages), quiet))
         node.is_silent = True
         threads.submit(renew, nodes, stop=stop.is_set)
         until(lambda: len(node.renewals) == 7 and node.count_open() == 3)
@@ -90,10 +90,10 @@ def test_closes_idle_connections_after_a_timeout():
         until(lambda: node.count_open() == 0)
 
 
-def test_copies_of_a_keepalive_start_beside_a_stalled_handshake(monkeypatch):
+def test_hedges_of_a_keepalive_start_beside_a_stalled_handshake(monkeypatch):
     monkeypatch.setattr(_handshakes, "_TURN_SECONDS", math.inf)
     monkeypatch.setattr(_keepalive, "hedge_seconds", lambda _: 0.05)
-    monkeypatch.setattr(_keepalive, "next_copy", lambda ages, _: len(ages) if len(ages) < 3 else None)
+    monkeypatch.setattr(_keepalive, "next_hedge", lambda ages, _: len(ages) if len(ages) < 3 else None)
     stop = threading.Event()
     with ThreadPoolExecutor() as threads, contextlib.ExitStack() as stack:
         server = stack.enter_context(socket.create_server(("127.0.0.1", 0)))

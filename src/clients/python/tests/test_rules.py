@@ -17,7 +17,7 @@ from holdfast._backoff import (
 from holdfast._claims import Claim
 from holdfast._classify import classify
 from holdfast._clock import advance
-from holdfast._copies import hedge_seconds, next_copy, retry_seconds
+from holdfast._hedges import hedge_seconds, next_hedge, retry_seconds
 from holdfast._http import Response
 from holdfast._lapse import RenewalHistory
 from holdfast._lease import deadline_of, lease_of
@@ -116,18 +116,18 @@ def run_table(given):
     return {"chosen": [each and each.url for each in chosen], "closed": [each.url for each in closed]}
 
 
-@rule("keepalives/hedge")
-def run_hedge(given):
+@rule("keepalives/pause")
+def run_pause(given):
     return {"pauseMs": ms(hedge_seconds(given["leftMs"] / 1000))}
 
 
-@rule("keepalives/copies")
-def run_copies(given):
+@rule("keepalives/hedges")
+def run_hedges(given):
     ages = [each / 1000 for each in given["pendingMs"]]
-    index = next_copy(ages, given.get("silentMs", math.inf) / 1000)
+    index = next_hedge(ages, given.get("silentMs", math.inf) / 1000)
     if index is None:
         return {"action": "wait"}
-    return {"action": "replace", "copy": index} if index < len(ages) else {"action": "add"}
+    return {"action": "replace", "hedge": index} if index < len(ages) else {"action": "add"}
 
 
 @rule("keepalives/retry")

@@ -124,7 +124,7 @@ export class AddressTable {
   pick(isKeepAlive: boolean, tried: readonly Address[] = [], pending: readonly Address[] = []): Address {
     let candidates = this.candidates(isKeepAlive);
     if (pending.length > 0) {
-      // A second copy at an address needs another connection, and a third would leave none for the others.
+      // A second hedge at an address needs another connection, and a third would leave none for the others.
       const allowed = candidates.some((each) => !pending.includes(each) && !each.hasFailed) ? 1 : 2;
       candidates = prefer(candidates, (a) => pending.filter((b) => a === b).length < allowed);
     }

@@ -1,6 +1,6 @@
 /**
  * One keepalive, from its first try to its first definitive response. It runs the send loop as up to three concurrent
- * copies (`copies.ts`).
+ * hedged requests, or hedges, of which the original request is the first (`hedges.ts`).
  */
 import { deriveController } from "../transport/abort.ts";
 import type { TryFailure, TryResult } from "../transport/classify.ts";
@@ -8,7 +8,7 @@ import { type ApiResponse, problemOf } from "../values/responses.ts";
 import type { Address } from "./address-table.ts";
 import type { Try } from "./addresses.ts";
 import { Call, type Routing } from "./call.ts";
-import { hedgeMs, nextCopy, retryMs } from "./copies.ts";
+import { hedgeMs, nextHedge, retryMs } from "./hedges.ts";
 import { NoResponse } from "./request-failures.ts";
 import { type ApiRequest, overdueMsMax } from "./try.ts";
 
@@ -23,7 +23,7 @@ export class KeepAliveCall {
   readonly response: Promise<ApiResponse | undefined>;
   readonly routing: Routing;
   readonly request: KeepAliveApiRequest;
-  readonly copies = new Set<Copy>();
+  readonly hedges = new Set<Hedge>();
   readonly tried: Address[] = [];
   respondedMs = Number.NEGATIVE_INFINITY;
   isDone = false;
@@ -41,36 +41,36 @@ export class KeepAliveCall {
 
   #hedge(): void {
     const { addresses } = this.routing;
-    const [nowMs, copies] = [addresses.nowMs(), [...this.copies]];
+    const [nowMs, hedges] = [addresses.nowMs(), [...this.hedges]];
     const leftMs = this.#endMs - nowMs;
     const pauseMs = hedgeMs(leftMs);
-    const pendingMs = copies.map(({ pending }) => nowMs - (pending?.sentMs ?? nowMs));
-    for (const { pending } of copies) {
+    const pendingMs = hedges.map(({ pending }) => nowMs - (pending?.sentMs ?? nowMs));
+    for (const { pending } of hedges) {
       if (pending === undefined || nowMs - pending.sentMs < 0.9 * pauseMs) continue;
       pending.address.recordFailure("silent", nowMs);
       addresses.host.discardSilent?.(addresses.baseOf(pending.address), 0.9 * pauseMs);
       this.request.onFailure(pending.address.url, "no response");
     }
-    const next = nextCopy(pendingMs, nowMs - this.respondedMs);
-    if (next.action === "replace") this.#abort(copies[next.copy]);
-    if (next.action !== "wait" && leftMs > 0) void this.#startCopy(leftMs);
+    const next = nextHedge(pendingMs, nowMs - this.respondedMs);
+    if (next.action === "replace") this.#abort(hedges[next.hedge]);
+    if (next.action !== "wait" && leftMs > 0) void this.#startHedge(leftMs);
     const then = (): void => (pauseMs < leftMs ? this.#hedge() : this.#finish(undefined));
     this.#cancelTimer = addresses.host.after(Math.max(0, Math.min(pauseMs, leftMs)), then, true);
   }
 
-  async #startCopy(leftMs: number): Promise<void> {
+  async #startHedge(leftMs: number): Promise<void> {
     const { controller, release } = deriveController(this.request.signal);
-    const copy = new Copy(this, controller, leftMs);
-    this.copies.add(copy);
+    const hedge = new Hedge(this, controller, leftMs);
+    this.hedges.add(hedge);
     try {
-      const response = await copy.run();
-      this.copies.delete(copy);
+      const response = await hedge.run();
+      this.hedges.delete(hedge);
       this.#finish(response);
-      if (response.status === 200 && copy.latest !== undefined)
-        this.routing.discovery.maintain({ ...copy.latest, request: this.request }, response);
+      if (response.status === 200 && hedge.latest !== undefined)
+        this.routing.discovery.maintain({ ...hedge.latest, request: this.request }, response);
     } catch (error) {
-      // A replaced copy is no longer in the set.
-      if (this.copies.delete(copy) && !this.isDone && !(error instanceof NoResponse))
+      // A replaced hedge is no longer in the set.
+      if (this.hedges.delete(hedge) && !this.isDone && !(error instanceof NoResponse))
         this.#finish(Promise.reject(error));
     } finally {
       release();
@@ -83,17 +83,17 @@ export class KeepAliveCall {
     this.isDone = true;
     this.#cancelTimer();
     this.#resolve(response);
-    for (const copy of this.copies)
-      if (copy.pending === undefined) this.#abort(copy);
-      else this.routing.addresses.host.after(overdueMsMax, () => this.#abort(copy), true);
+    for (const hedge of this.hedges)
+      if (hedge.pending === undefined) this.#abort(hedge);
+      else this.routing.addresses.host.after(overdueMsMax, () => this.#abort(hedge), true);
   }
 
-  #abort(copy: Copy | undefined): void {
-    if (copy !== undefined && this.copies.delete(copy)) copy.controller.abort();
+  #abort(hedge: Hedge | undefined): void {
+    if (hedge !== undefined && this.hedges.delete(hedge)) hedge.controller.abort();
   }
 }
 
-class Copy extends Call {
+class Hedge extends Call {
   readonly controller: AbortController;
   pending: Try | undefined;
   readonly #call: KeepAliveCall;
@@ -107,7 +107,7 @@ class Copy extends Call {
   }
 
   protected override pick(): Address {
-    return super.pick([...this.#call.copies].flatMap((each) => each.pending?.address ?? []));
+    return super.pick([...this.#call.hedges].flatMap((each) => each.pending?.address ?? []));
   }
 
   protected override async send(attempt: Try): Promise<TryResult> {

@@ -79,7 +79,7 @@ public final class KeepAliveTest {
   }
 
   @Test
-  public void capsItsCopiesAndExplainsTheLapse() throws Exception {
+  public void capsItsHedgesAndExplainsTheLapse() throws Exception {
     leaseMs = 4_000;
     try (Node node = new Node(); Holdfast client = connect(node)) {
       Hold hold = client.acquire("a");

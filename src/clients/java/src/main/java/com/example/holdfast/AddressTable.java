@@ -96,7 +96,7 @@ final class AddressTable {
   /** Takes the addresses of a request's earlier tries in order, and those of its tries in flight. */
   Address pick(boolean isKeepAlive, List<Address> tried, List<Address> pending) {
     List<Address> candidates = candidates(isKeepAlive);
-    // A second copy at an address needs another connection, and a third would leave none for the others.
+    // A second hedge at an address needs another connection, and a third would leave none for the others.
     int allowed = filter(candidates, each -> !pending.contains(each) && !each.hasFailed()).isEmpty() ? 2 : 1;
     candidates = prefer(candidates, each -> Collections.frequency(pending, each) < allowed);
     Address best = Collections.min(candidates, Comparator.comparingInt(tried::indexOf));

@@ -16,7 +16,7 @@ class Call {
 
   final Request request;
   final Scope scope;
-  /** The addresses of its tries, the latest last. The copies of a keepalive share the list. */
+  /** The addresses of its tries, the latest last. The hedges of a keepalive share the list. */
   List<Address> tried = new ArrayList<>();
   /** Null before the first. */
   Try latest;

@@ -6,21 +6,21 @@ import java.util.function.Consumer;
 
 /**
  * One keepalive, from its first try to its first final response. It runs the send loop as up to three concurrent
- * {@link Copies}. Confined to the loop.
+ * {@link Hedges}. Confined to the loop.
  */
 final class KeepAliveCall {
   private final Session session;
   private final Request request;
   private final Consumer<Response> then;
-  private final List<Copy> copies = new ArrayList<>();
+  private final List<Hedge> hedges = new ArrayList<>();
   private final List<Address> started = new ArrayList<>();
   /** Open until there is a result, or the caller no longer needs one. */
   private final Scope waiting;
   private long respondedAt = Long.MIN_VALUE / 2;
 
   /** A try may outlive the call, but not the session. */
-  private final class Copy extends Call {
-    Copy() {
+  private final class Hedge extends Call {
+    Hedge() {
       super(session.cluster, KeepAliveCall.this.request, session.scope, KeepAliveCall.this::finish);
       tried = started;
     }
@@ -28,7 +28,7 @@ final class KeepAliveCall {
     @Override
     Address pick(List<Address> none) {
       List<Address> pending = new ArrayList<>();
-      copies.stream().filter(Call::isPending).forEach(each -> pending.add(each.latest.address));
+      hedges.stream().filter(Call::isPending).forEach(each -> pending.add(each.latest.address));
       return super.pick(pending);
     }
 
@@ -52,7 +52,7 @@ final class KeepAliveCall {
 
     @Override
     long pauseMsAfter(Response response, boolean hasUntried) {
-      return Copies.retryMs(pauses, hasUntried, response.body.number("retryAfterMs"));
+      return Hedges.retryMs(pauses, hasUntried, response.body.number("retryAfterMs"));
     }
   }
 
@@ -78,33 +78,33 @@ final class KeepAliveCall {
       return;
     }
     long now = Clock.now();
-    long pauseMs = Copies.hedgeMs(request.leaseEnd - now);
+    long pauseMs = Hedges.hedgeMs(request.leaseEnd - now);
     List<Long> agesMs = new ArrayList<>();
-    for (Copy copy : copies) {
-      long ageMs = copy.isPending() ? now - copy.latest.sent : 0;
+    for (Hedge hedge : hedges) {
+      long ageMs = hedge.isPending() ? now - hedge.latest.sent : 0;
       agesMs.add(ageMs);
       if (ageMs >= 0.9 * pauseMs) {
-        copy.latest.recordSilence();
-        session.recordFailure(copy.latest.address.url, "no response", copy.latest.address.failure);
+        hedge.latest.recordSilence();
+        session.recordFailure(hedge.latest.address.url, "no response", hedge.latest.address.failure);
       }
     }
-    if (!copies.isEmpty()) {
+    if (!hedges.isEmpty()) {
       session.maybeWarn();
     }
-    int index = Copies.next(agesMs, now - respondedAt);
-    if (index != Copies.WAIT) {
-      startCopy(index);
+    int index = Hedges.next(agesMs, now - respondedAt);
+    if (index != Hedges.WAIT) {
+      startHedge(index);
     }
     waiting.after(pauseMs, this::hedge);
   }
 
-  private void startCopy(int index) {
-    if (index < copies.size()) {
-      copies.remove(index).scope.close();
+  private void startHedge(int index) {
+    if (index < hedges.size()) {
+      hedges.remove(index).scope.close();
     }
-    Copy copy = new Copy();
-    copies.add(copy);
-    copy.attempt(() -> {});
+    Hedge hedge = new Hedge();
+    hedges.add(hedge);
+    hedge.attempt(() -> {});
   }
 
   private void recordFailure(String address, Response response) {
@@ -124,11 +124,11 @@ final class KeepAliveCall {
   }
 
   private void windDown() {
-    for (Copy copy : copies) {
-      if (!copy.isPending()) {
-        copy.scope.close();
+    for (Hedge hedge : hedges) {
+      if (!hedge.isPending()) {
+        hedge.scope.close();
       } else {
-        copy.scope.after(Try.OVERDUE_MS_MAX, copy.scope::close);
+        hedge.scope.after(Try.OVERDUE_MS_MAX, hedge.scope::close);
       }
     }
   }

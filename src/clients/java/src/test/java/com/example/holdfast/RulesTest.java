@@ -30,8 +30,8 @@ public final class RulesTest {
       rule("retries/permanent", given -> Map.of("isPermanent", Verdict.isPermanent(responseOf(given)))),
       rule("retries/limits", RulesTest::limits),
       rule("addresses/table", RulesTest::table),
-      rule("keepalives/hedge", given -> Map.of("pauseMs", Copies.hedgeMs(given.number("leftMs")))),
-      rule("keepalives/copies", RulesTest::copies),
+      rule("keepalives/pause", given -> Map.of("pauseMs", Hedges.hedgeMs(given.number("leftMs")))),
+      rule("keepalives/hedges", RulesTest::hedges),
       rule("keepalives/retry", RulesTest::retry),
       rule("keepalives/lapse", RulesTest::lapse),
       rule("leases/lease", RulesTest::lease),
@@ -128,18 +128,18 @@ public final class RulesTest {
     return Map.of("chosen", chosen, "closed", closed);
   }
 
-  private static Map<String, ?> copies(Json given) {
+  private static Map<String, ?> hedges(Json given) {
     List<Long> agesMs = given.list("pendingMs").stream().map(Json::number).collect(Collectors.toList());
-    int index = Copies.next(agesMs, given.has("silentMs") ? given.number("silentMs") : Long.MAX_VALUE);
-    if (index == Copies.WAIT) {
+    int index = Hedges.next(agesMs, given.has("silentMs") ? given.number("silentMs") : Long.MAX_VALUE);
+    if (index == Hedges.WAIT) {
       return Map.of("action", "wait");
     }
-    return index < agesMs.size() ? Map.of("action", "replace", "copy", index) : Map.of("action", "add");
+    return index < agesMs.size() ? Map.of("action", "replace", "hedge", index) : Map.of("action", "add");
   }
 
   private static Map<String, ?> retry(Json given) {
     int pauses = (int) given.number("pauses");
-    return Map.of("pauseMs", Copies.retryMs(pauses, given.isTrue("hasUntried"), given.number("retryAfterMs")));
+    return Map.of("pauseMs", Hedges.retryMs(pauses, given.isTrue("hasUntried"), given.number("retryAfterMs")));
   }
 
   private static Map<String, ?> lapse(Json given) {

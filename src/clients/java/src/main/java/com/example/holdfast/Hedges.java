@@ -5,16 +5,16 @@ import java.util.Collections;
 import java.util.List;
 
 /** When a keepalive is duplicated, replaced or retried. See test/conformance/rules/keepalives.json. */
-final class Copies {
+final class Hedges {
   static final int WAIT = -1;
 
-  private static final int COPIES_MAX = 3;
+  private static final int HEDGES_MAX = 3;
   /** Longer than a node holds a keepalive during an election. */
   private static final long STALLED_MS = 2_000;
   /** Even with a long lease, a caller may be waiting for the response. */
   private static final long HEDGE_MS_MAX = 4_000;
 
-  private Copies() {}
+  private Hedges() {}
 
   /** Returns the time until {@link #next} applies. */
   static long hedgeMs(long leftMs) {
@@ -22,11 +22,11 @@ final class Copies {
   }
 
   /**
-   * Returns the index for a new copy, which replaces the one that is there, or {@link #WAIT}. Takes the age of each
-   * copy's try, which is 0 between tries, and the time since any of them got a response.
+   * Returns the index for a new hedge, which replaces the one that is there, or {@link #WAIT}. Takes the age of each
+   * hedge's try, which is 0 between tries, and the time since any of them got a response.
    */
   static int next(List<Long> agesMs, long silentMs) {
-    if (agesMs.size() < COPIES_MAX) {
+    if (agesMs.size() < HEDGES_MAX) {
       return agesMs.size();
     }
     // The oldest try is never replaced, because a slow response is not a lost one.
@@ -41,7 +41,7 @@ final class Copies {
     return newestMs >= Collections.max(agesMs) / 6 ? others.indexOf(newestMs) : WAIT;
   }
 
-  /** Returns the pause before a copy's next try, given the number of its earlier pauses. */
+  /** Returns the pause before a hedge's next try, given the number of its earlier pauses. */
   static long retryMs(int pauses, boolean hasUntried, long retryAfterMs) {
     return hasUntried && retryAfterMs == 0 ? 0 : Backoff.pauseMs(pauses, Call.RETRY_MS, retryAfterMs);
   }
