@@ -15,14 +15,14 @@ export interface OpenApiDocument {
   readonly openapi: "3.1.0";
   readonly info: { readonly title: string; readonly version: string; readonly description: string };
   readonly servers: readonly { readonly url: string }[];
-  readonly paths: Readonly<Record<string, Readonly<Record<string, Operation>>>>;
+  readonly paths: Readonly<Record<string, Readonly<Record<string, OpenApiOperation>>>>;
   readonly components: {
     readonly schemas: Readonly<Record<string, Schema>>;
     readonly headers: Readonly<Record<string, Header>>;
   };
 }
 
-export interface Operation {
+export interface OpenApiOperation {
   readonly operationId: string;
   readonly summary: string;
   readonly parameters: readonly Parameter[];
@@ -62,7 +62,7 @@ const mediaTypes: Readonly<Record<string, string>> = {
 };
 
 export function openApiDocument(): OpenApiDocument {
-  const paths: Record<string, Record<string, Operation>> = {};
+  const paths: Record<string, Record<string, OpenApiOperation>> = {};
   for (const id of routeIds) {
     const route = routeOf(id);
     const path = paths[templateOf(route)] ?? {};
@@ -93,7 +93,7 @@ export function operationIdOf(id: RouteId): string {
   return id.replace(/-([a-z])/g, (_match, letter: string) => letter.toUpperCase());
 }
 
-function operationOf(id: RouteId, route: Route): Operation {
+function operationOf(id: RouteId, route: Route): OpenApiOperation {
   const body = requestBodyOf(id, route);
   return {
     operationId: operationIdOf(id),
@@ -162,7 +162,7 @@ function sessionParameters(id: RouteId, { body }: Route): readonly Parameter[] {
   ];
 }
 
-function requestBodyOf(id: RouteId, { body }: Route): Operation["requestBody"] {
+function requestBodyOf(id: RouteId, { body }: Route): OpenApiOperation["requestBody"] {
   if (body === undefined || isEmpty(body)) return undefined;
   const required = (body.required?.length ?? 0) > 0 || (body.minProperties ?? 0) > 0;
   return { required, content: { [json]: { schema: id === "batch" ? batchSchema(body) : body } } };

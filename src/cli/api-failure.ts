@@ -6,7 +6,7 @@ import { olderLeader } from "../clients/typescript/protocol/index.ts";
 import {
   type ApiResponse,
   fieldErrorsOf,
-  type ProblemBody,
+  type PartialProblem,
   parseProblem,
   problemOf,
   type RefusedError,
@@ -50,7 +50,7 @@ function flagOf(path: string): string {
  * Returns a suggested fix in terms of CLI commands and flags. The server's own message is written for users
  * of the HTTP API.
  */
-function remedyOf(body: ProblemBody, code: string): string | undefined {
+function remedyOf(body: PartialProblem, code: string): string | undefined {
   switch (code) {
     case "unauthenticated":
       return "Pass a token with --token-file or HOLDFAST_TOKEN_FILE. `holdfast whoami` shows its permissions.";
@@ -87,7 +87,7 @@ function shellSafeName(name: unknown): string {
   return typeof name === "string" && /^[\w./:@%+,-]+$/.test(name) ? name : "NAME";
 }
 
-function missingRemedy({ missing, name }: ProblemBody): string | undefined {
+function missingRemedy({ missing, name }: PartialProblem): string | undefined {
   if (missing === "semaphore")
     return `Pass \`--capacity N\` with --permits, or create it with \`holdfast semaphore set ${shellSafeName(name)} --capacity N\`.`;
   if (missing !== "session") return undefined;
@@ -95,7 +95,7 @@ function missingRemedy({ missing, name }: ProblemBody): string | undefined {
 }
 
 /** Replaces the server's message, which mentions `waitMs`, a field that CLI users never see. */
-function formatNotAcquired(body: ProblemBody): string {
+function formatNotAcquired(body: PartialProblem): string {
   const { code, reason } = body;
   const inTime = code === "wait-timeout" ? " in time" : "";
   // Omit the reason `lock-delay` if the lock is only waiting out its `--at-least` time, which the API reports
@@ -125,14 +125,14 @@ function exitCodeFor(status: number, code: string): number {
  * Returns the field that the server rejected as unknown, if any. Such a server must be running an older
  * release, because the CLI sends only fields from its own release.
  */
-function unknownField(body: ProblemBody): string | undefined {
+function unknownField(body: PartialProblem): string | undefined {
   // Nodes before 0.3.0 do not set `unknown`.
   const isUnknown = ({ unknown, message }: FieldError): boolean =>
     unknown ?? message === "is not a field of this request";
   return fieldErrorsOf(body).find(isUnknown)?.path;
 }
 
-function invalidFields(body: ProblemBody, nameOf: FieldName): readonly string[] {
+function invalidFields(body: PartialProblem, nameOf: FieldName): readonly string[] {
   return fieldErrorsOf(body).flatMap(({ path: field = "", message, max }) => {
     if (typeof message !== "string") return [];
     const isDuration = /Ms(Max)?$/.test(field);

@@ -8,7 +8,7 @@ import { readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { isClaimId, isSessionId } from "../api/names.ts";
 import { CliError, exitCodes } from "./exit-codes.ts";
 
-export interface ClaimRecord {
+export interface SavedClaim {
   readonly lock: string;
   readonly claimId: string;
   readonly sessionId: string;
@@ -32,7 +32,7 @@ export class ClaimFile {
    * Replaces the record atomically. The first write throws CliError (73) if the file already exists. That
    * file may be the only record of a held claim.
    */
-  write(record: ClaimRecord): void {
+  write(record: SavedClaim): void {
     const { path } = this;
     const temporary = `${path}.${process.pid}.tmp`;
     write(this.#isOurs ? temporary : path, record, this.#isOurs ? "w" : "wx");
@@ -48,7 +48,7 @@ export class ClaimFile {
 /**
  * Reads a claim file. Throws CliError with exit code 73 if it is unreadable, or 64 if it is not a claim file.
  */
-export function readClaimFile(path: string): ClaimRecord {
+export function readClaimFile(path: string): SavedClaim {
   let text: string;
   try {
     text = readFileSync(path, "utf8");
@@ -58,7 +58,7 @@ export function readClaimFile(path: string): ClaimRecord {
     throw fileError(`cannot read the claim file ${path}: ${reason}`, error);
   }
   try {
-    const record = JSON.parse(text) as ClaimRecord;
+    const record = JSON.parse(text) as SavedClaim;
     const { lock, claimId, sessionId, ownSession, endpoints } = record;
     const isValid =
       typeof lock === "string" &&
@@ -74,7 +74,7 @@ export function readClaimFile(path: string): ClaimRecord {
   throw new CliError({ exitCode: exitCodes.usage, code: "usage", detail });
 }
 
-function write(path: string, record: ClaimRecord, flag: "wx" | "w"): void {
+function write(path: string, record: SavedClaim, flag: "wx" | "w"): void {
   try {
     const text = `${JSON.stringify({ format: 1, ...record }, undefined, 2)}\n`;
     writeFileSync(path, text, { flag, mode: 0o600, flush: true });

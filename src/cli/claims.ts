@@ -20,7 +20,7 @@ import {
   HoldfastError,
   LockLostError,
   NotAcquiredError,
-  type ProblemBody,
+  type PartialProblem,
   parseProblem,
 } from "../clients/typescript/values/index.ts";
 import { apiFailure } from "./api-failure.ts";
@@ -189,7 +189,7 @@ const notAcquired: Readonly<Record<string, string>> = {
 };
 
 /** Builds the error for a claim that left the queue. `rejection` lists the blocking claims, if they are known. */
-function dequeuedFailure(view: EndedClaimView | WaitingClaimView, rejection: ProblemBody): CliError {
+function dequeuedFailure(view: EndedClaimView | WaitingClaimView, rejection: PartialProblem): CliError {
   const body = parseProblem({ ...rejection, ...view });
   const { reason = "reason unknown" } = body;
   const why = notAcquired[reason];

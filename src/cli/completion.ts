@@ -8,7 +8,7 @@ import type { Invocation } from "./declare.ts";
 import { usageError } from "./exit-codes.ts";
 
 export const shells = ["bash", "zsh", "fish"] as const;
-export type Shell = (typeof shells)[number];
+export type ShellName = (typeof shells)[number];
 
 /** One command, as seen by a completion script. */
 interface Node {
@@ -32,7 +32,7 @@ export function completionOf(program: Command) {
   };
 }
 
-export function completionScript(shell: Shell, program: Command): string {
+export function completionScript(shell: ShellName, program: Command): string {
   return { bash, zsh, fish }[shell](nodesOf(program, ""));
 }
 

@@ -1,10 +1,11 @@
 /** Runs a command line and returns its exit code. This is the only place where thrown errors are printed. */
+
+import { fstatSync, writeFileSync } from "node:fs";
 import { CommanderError } from "commander";
 import { asFailure, type CliFailure, exitCodes } from "./exit-codes.ts";
 import { outputFormatOf } from "./options.ts";
-import { createOutput } from "./output.ts";
+import { createOutput, type Output } from "./output.ts";
 import { createProgram } from "./program.ts";
-import { guardStreams } from "./streams.ts";
 import { version } from "./version.ts";
 
 /** Runs the CLI. `argv` excludes the program name. Never rejects. */
@@ -63,4 +64,38 @@ function cleanVariables(): void {
     if (value === "") delete process.env[name];
     else if (value !== given) process.env[name] = value;
   }
+}
+
+/**
+ * Fails the command if its output cannot be written, because a script would otherwise continue with
+ * incomplete output. Two kinds of error are ignored: a closed stdout pipe (`holdfast ls | head -1`), and any
+ * error on stderr. If `run` exited on these errors, its command would keep running while the lock expired.
+ */
+function guardStreams(output: Output): void {
+  const fail = (error: NodeJS.ErrnoException): void => {
+    if (error.code === "EPIPE") return;
+    const detail = `cannot write to stdout (${error.message}), so the output is incomplete. The command may still have taken effect.\nFree some space, or redirect the output elsewhere.`;
+    output.failure({ exitCode: exitCodes.fault, code: "output-failed", detail });
+    process.exit(exitCodes.fault);
+  };
+  process.stdout.on("error", fail);
+  process.stderr.on("error", () => {});
+  if (!isFile(process.stdout)) return;
+  // Use `writeFileSync`, which avoids two problems when stdout is a file. Node.js ignores short writes, and
+  // it emits errors too late for a short-lived command to see them.
+  process.stdout._write = (chunk: Buffer, _encoding, done) => {
+    try {
+      writeFileSync(process.stdout.fd, chunk);
+    } catch (error) {
+      fail(error as NodeJS.ErrnoException);
+    }
+    done();
+  };
+}
+
+function isFile({ fd, isTTY }: typeof process.stdout): boolean {
+  // Worker threads have no file descriptor.
+  if (isTTY || fd === undefined) return false;
+  const stat = fstatSync(fd);
+  return stat.isFile() || stat.isCharacterDevice();
 }

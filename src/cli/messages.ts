@@ -15,7 +15,7 @@ import { formatDuration } from "../base/duration.ts";
 import { printable } from "../base/printable.ts";
 import { shellQuote } from "../base/shell-quote.ts";
 import type { LeaseEnd, LeaseOver } from "../clients/typescript/session/index.ts";
-import type { ProblemBody } from "../clients/typescript/values/index.ts";
+import type { PartialProblem } from "../clients/typescript/values/index.ts";
 
 /**
  * The `sessionRef` shared by all Redis keys. This session cannot be inspected or ended. A key's holder is
@@ -82,7 +82,7 @@ export function formatBlockers(obstacles: Obstacles): readonly string[] {
   return [...lines, `available in ${age(availableInMs)} (${why})${after}`];
 }
 
-type Obstacles = Pick<ProblemBody, "blockedBy" | "availableInMs" | "delayedBy" | "reason">;
+type Obstacles = Pick<PartialProblem, "blockedBy" | "availableInMs" | "delayedBy" | "reason">;
 type Delay = Pick<LockView, "availableInMs" | "delayedBy">;
 
 /**

@@ -5,12 +5,12 @@ import { formatAddress } from "../base/host-port.ts";
 import type { MemberConfig } from "./config/types.ts";
 
 /** `waiting`: running, but not in a cluster yet. `unready`: in a cluster, but leaderless or behind. */
-export type Health = "down" | "waiting" | "unready" | "ready";
+export type ProbedState = "down" | "waiting" | "unready" | "ready";
 
 const probeTimeoutMs = 3_000;
 
 /** Tries both protocols, because a cluster that is being secured has members of both kinds. */
-export async function probe({ id, http }: Pick<MemberConfig, "id" | "http">): Promise<Health> {
+export async function probe({ id, http }: Pick<MemberConfig, "id" | "http">): Promise<ProbedState> {
   const path = `${formatAddress(http)}/readyz`;
   const signal = AbortSignal.timeout(probeTimeoutMs);
   const response = (await request(`https://${path}`, signal)) ?? (await request(`http://${path}`, signal));

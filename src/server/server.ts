@@ -42,7 +42,6 @@ import type { RedisServer } from "./frontend/redis/server.ts";
 import { historyPeersOf, type NodeHistory, openHistory } from "./history/node-history.ts";
 import { appliedChangesOf } from "./history/records.ts";
 import { LazyIssuers } from "./identity/lazy-issuers.ts";
-import { createLimitSignals } from "./limit-signals.ts";
 import { checkNotLoopback } from "./loopback-check.ts";
 import { type MemoryBudgets, memoryBudgetsOf } from "./memory-budgets.ts";
 import type { createMetrics, Gauges, Metrics } from "./metrics/metrics.ts";
@@ -63,7 +62,7 @@ import {
   openDataDirectory,
 } from "./storage/data-directory.ts";
 import { recordLate } from "./storage/rejoin.ts";
-import { createAuditLog, Telemetry } from "./telemetry.ts";
+import { createAuditLog, createLimitSignals, Telemetry } from "./telemetry.ts";
 import type { TransportRejection } from "./transport/contract.ts";
 import { removedMemberMessage } from "./transport/rejection.ts";
 import { createTcpTransport, type TcpTransport } from "./transport/tcp-transport.ts";

@@ -6,13 +6,15 @@
 
 import { crc32 } from "node:zlib";
 import { assert } from "../base/assert.ts";
-import type { Identity, Roster } from "../base/identity.ts";
+import { type Identity, type Roster, rosterMembers } from "../base/identity.ts";
 import type { Logger } from "../base/logger.ts";
+import { prepareRestore } from "../core/locks/snapshot/restored.ts";
+import { createConfiguration } from "../core/raft/configuration.ts";
 import type { LogBoundary } from "../core/raft/types.ts";
 import { directoryFailure, diskFailure, newerVersionFailure, type ServerFailure } from "./failures.ts";
-import { writeRestored } from "./node/restore.ts";
 import { loadStart, type StartLoad, type StartState } from "./node/snapshot-loader.ts";
-import { createMaker, type SnapshotMaker } from "./node/snapshot-maker.ts";
+import { createMaker, type SnapshotMaker, writeSnapshot } from "./node/snapshot-maker.ts";
+import type { LoadedSnapshot } from "./node/snapshot-reader.ts";
 import { readBackup } from "./snapshots/backup-file.ts";
 import { createProcessMaker } from "./snapshots/snapshot-process.ts";
 import type { SnapshotFiles } from "./storage/contract.ts";
@@ -148,4 +150,29 @@ export class StateLoader {
 
 function failed(failure: ServerFailure): StateLoadResult {
   return { kind: "failed", failure };
+}
+
+/**
+ * Writes the first snapshot for an initial member that is being restored from a backup. The snapshot holds
+ * the backup's state, adjusted for a new cluster, and the log starts after the snapshot. Every initial member
+ * writes identical bytes.
+ *
+ * Resolves with the log's starting boundary. Mutates `backup`, which must not be
+ * reused. Rejects on an I/O error.
+ */
+function writeRestored(
+  files: SnapshotFiles,
+  backup: LoadedSnapshot,
+  { clusterId, founders }: { readonly clusterId: string; readonly founders: Roster },
+): Promise<LogBoundary> {
+  const { state } = backup;
+  prepareRestore(state);
+  const last = { ...backup.last, index: state.revision, time: state.now };
+  const configuration = { index: 0, configuration: createConfiguration(rosterMembers(founders)) };
+  return new Promise((resolve, reject) => {
+    writeSnapshot(files, { clusterId, last, configuration }, state, (result) => {
+      if (result.kind === "made") resolve(last);
+      else reject(result.error);
+    });
+  });
 }

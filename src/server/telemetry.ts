@@ -5,6 +5,7 @@ import { jobStatusesOf } from "../core/locks/job-state.ts";
 import { countSessions } from "../core/locks/records.ts";
 import type { ClusterConfig } from "./config/types.ts";
 import type { AuditEntry } from "./frontend/handlers/contract.ts";
+import type { OnLimit } from "./frontend/listener/limits.ts";
 import type { Gauges, Metrics } from "./metrics/metrics.ts";
 import { OldestClaims } from "./metrics/oldest-claims.ts";
 import { EventLog } from "./node/event-log.ts";
@@ -135,5 +136,19 @@ export function createAuditLog(log: Logger): (entry: AuditEntry) => void {
       status,
       ...suppression,
     });
+  };
+}
+
+/** Tells the operator which limit rejects requests. It also logs, because an overloaded node may reject scrapes. */
+export function createLimitSignals(log: Logger, count: (code: string, limit: string) => void): OnLimit {
+  // One per limit, so that a frequent rejection does not hide a rare one.
+  const rates = new Map<string, RateLimit>();
+  return (code, limit, detail) => {
+    count(code, limit);
+    const key = `${code} ${limit}`;
+    const rate = rates.get(key) ?? new RateLimit(1, 60_000);
+    rates.set(key, rate);
+    const suppression = rate.take(performance.now());
+    if (suppression !== undefined) log("warn", "limit-reached", { code, limit, detail, ...suppression });
   };
 }

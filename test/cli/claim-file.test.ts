@@ -1,7 +1,7 @@
 import { existsSync, mkdirSync, readdirSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { ClaimFile, type ClaimRecord, readClaimFile } from "../../src/cli/claim-file.ts";
+import { ClaimFile, readClaimFile, type SavedClaim } from "../../src/cli/claim-file.ts";
 import { CliError } from "../../src/cli/exit-codes.ts";
 import { temporaryDirectory } from "../support/temporary-directory.ts";
 
@@ -15,7 +15,7 @@ beforeEach(() => {
 
 afterEach(() => temporary.remove());
 
-const record: ClaimRecord = {
+const record: SavedClaim = {
   lock: "a/b",
   claimId: "3f9a_1",
   sessionId: "0123456789abcdef",

@@ -870,7 +870,7 @@ describe("log dump", () => {
       "change-keys": {
         kind: "change-keys",
         wallMs,
-        keys: [{ name: "k", seen: 1, fate: "changed", value: [["value", secret]], leaseMs: "kept" }],
+        keys: [{ name: "k", seen: 1, effect: "changed", value: [["value", secret]], leaseMs: "kept" }],
       },
       "open-session": {
         kind: "open-session",

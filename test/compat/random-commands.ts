@@ -5,7 +5,7 @@
  */
 import type { Prng } from "../../src/base/prng.ts";
 import type { Command } from "../../src/core/locks/commands.ts";
-import { type Claim, type LockState, realmOf } from "../../src/core/locks/records.ts";
+import { type Claim, type MachineState, realmOf } from "../../src/core/locks/records.ts";
 import type { Schema, Variant } from "./schema.ts";
 
 const sessionIds = ["s0", "s1", "s2", "s3", `as.${"0".repeat(40)}`];
@@ -17,7 +17,7 @@ const frequent = ["acquire", "acquire", "acquire", "acquire", "acquire", "open-s
  * The generated command may be invalid (for example, it may list a lock twice), in which case the release's
  * decoder rejects it.
  */
-export function randomCommand(commands: Schema, state: LockState, random: Prng): Command {
+export function randomCommand(commands: Schema, state: MachineState, random: Prng): Command {
   const tags = commands.flatMap((variant) => (variant.kind === "object" ? (variant.tag ?? []) : []));
   // A progress note or a job's run needs two commands from one holder, and holds are rare.
   const holderTags = recentHold(state) && random.chance(0.5) ? tags.filter(needsHold) : [];
@@ -67,22 +67,22 @@ function claimIdsAt(index: number, sessionId: string): readonly string[] {
   return [`r${index}`, `${refOf(sessionId)}_${index}`];
 }
 
-function recentIndexes({ revision }: LockState): readonly number[] {
+function recentIndexes({ revision }: MachineState): readonly number[] {
   return Array.from({ length: Math.min(25, revision) }, (_, age) => revision - age);
 }
 
-function recentClaims(state: LockState): readonly Claim[] {
+function recentClaims(state: MachineState): readonly Claim[] {
   const ids = recentIndexes(state).flatMap((index) => sessionIds.flatMap((id) => claimIdsAt(index, id)));
   return [...new Set(ids)].flatMap((id) => state.claims.get(id) ?? []);
 }
 
-function recentHold(state: LockState): Claim | undefined {
+function recentHold(state: MachineState): Claim | undefined {
   return recentClaims(state).find((claim) => claim.state === "held");
 }
 
 function poolsFor(
   tag: string,
-  state: LockState,
+  state: MachineState,
   { pick, chance }: Prng,
 ): Readonly<Record<string, readonly unknown[]>> {
   const claims = recentClaims(state);

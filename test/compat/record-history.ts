@@ -6,7 +6,7 @@
 import fc from "fast-check";
 import { createPrng } from "../../src/base/prng.ts";
 import type { Command } from "../../src/core/locks/commands.ts";
-import type { LockState } from "../../src/core/locks/records.ts";
+import type { MachineState } from "../../src/core/locks/records.ts";
 import type { EntryKind } from "../../src/core/raft/types.ts";
 import { addUsedFeatures } from "./features.ts";
 import { randomCommand } from "./random-commands.ts";
@@ -61,7 +61,7 @@ function chainAt(index: number): number {
 }
 
 class Recorder {
-  readonly state: LockState;
+  readonly state: MachineState;
   readonly entries: RecordedEntry[] = [];
   readonly snapshots: RecordedSnapshot[] = [];
   readonly #release: Release;

@@ -76,6 +76,7 @@ export function readRecording(release: string): Recording {
 /** The current names of fields that a release named differently. They are stored by position. */
 const renamedFields: Readonly<Record<string, string>> = Object.assign(Object.create(null), {
   asked: "requested",
+  fate: "effect",
   refusal: "rejection",
   turn: "queueOrder",
 });

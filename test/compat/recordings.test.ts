@@ -10,7 +10,7 @@ import { decodeCommand, encodeCommand } from "../../src/core/codec/command.ts";
 import { decodeEntry, encodeEntry } from "../../src/core/codec/entry.ts";
 import { apply } from "../../src/core/locks/machine.ts";
 import { createLockState } from "../../src/core/locks/packed/state.ts";
-import type { LockState } from "../../src/core/locks/records.ts";
+import type { MachineState } from "../../src/core/locks/records.ts";
 import { stateHash } from "../../src/core/locks/snapshot/hash.ts";
 import { imageOf } from "../../src/core/locks/snapshot/image.ts";
 import { chunksOf } from "../../src/server/node/snapshot-maker.ts";
@@ -106,7 +106,7 @@ function expectLoaded(
 }
 
 /** Tolerates an unset field added by a later build, because `toEqual` ignores undefined properties. */
-function expectState(state: LockState, { state: recorded }: RecordedSnapshot, where: string): void {
+function expectState(state: MachineState, { state: recorded }: RecordedSnapshot, where: string): void {
   const records = Array.from(imageOf(state), normalize);
   const current = { version: state.version, hash: stateHash(state), records };
   expect(current, where).toEqual({ ...recorded, records: recorded.records.map(normalize) });

@@ -15,7 +15,7 @@ import {
   LockLostError,
   NotAcquiredError,
 } from "../../clients/typescript/values/index.ts";
-import { type LockInfo, lockNameOf, type Operation, Rejection } from "./operation.ts";
+import { BackendError, lockNameOf, type Operation, type StateLockInfo } from "./operation.ts";
 import { digestOf, type StateFolder } from "./state-folder.ts";
 
 export interface BackendOptions {
@@ -66,8 +66,8 @@ export class Backend {
       return { status: 200 };
     } catch (error) {
       if (error instanceof NotAcquiredError)
-        throw new Rejection(409, error.message, holderOf(error.blockedBy[0]));
-      throw error instanceof LockLostError ? new Rejection(409, error.message) : error;
+        throw new BackendError(409, error.message, holderOf(error.blockedBy[0]));
+      throw error instanceof LockLostError ? new BackendError(409, error.message) : error;
     } finally {
       await run.close();
     }
@@ -78,11 +78,11 @@ export class Backend {
     if (state !== undefined) return { status: 200, body: state };
     // Otherwise `?env=dev` and `?env=prod` would silently share one state.
     if (hasQuery)
-      throw new Rejection(400, "Only the path identifies a state. Remove the query from the address.");
+      throw new BackendError(400, "Only the path identifies a state. Remove the query from the address.");
     return { status: 404 };
   }
 
-  async #lock(run: Holdfast, name: string, info: LockInfo): Promise<void> {
+  async #lock(run: Holdfast, name: string, info: StateLockInfo): Promise<void> {
     try {
       const lock = await run.lock(lockNameOf(name), { waitMs: 0, metadata: info });
       const digest = digestOf(await this.#load(name, lock.note));
@@ -96,7 +96,7 @@ export class Backend {
   }
 
   async #write(run: Holdfast, as: string, name: string, state: Buffer): Promise<void> {
-    const lost = new Rejection(409, `The run "${as}" does not hold the lock of this state.`);
+    const lost = new BackendError(409, `The run "${as}" does not hold the lock of this state.`);
     const { claims = [], ended = [] } = (await this.#session(as)) ?? {};
     if (claims.length === 0 || ended.length > 0) throw lost;
     // This returns the run's existing hold, unless its lock address differs from the state's address.
@@ -121,7 +121,7 @@ export class Backend {
     });
     const [holder] = hadSession ? [] : (await this.#lockView(name)).holders;
     if (holder !== undefined)
-      throw new Rejection(409, `The lock is held by "${holder.label}", not by "${as}".`, holderOf(holder));
+      throw new BackendError(409, `The lock is held by "${holder.label}", not by "${as}".`, holderOf(holder));
   }
 
   /** Returns the state that `note` describes, or throws if this folder does not have it. */
@@ -139,7 +139,7 @@ export class Backend {
       return staged;
     }
     const problem = state === undefined ? "is missing" : "is not the version that was last written";
-    throw new Rejection(
+    throw new BackendError(
       409,
       `${folder.pathOf(name)} ${problem}. Use the bridge that has the state, or restore the file. To accept ` +
         `this folder as it is, run: holdfast run ${shellQuote(lockNameOf(name))} -- holdfast note ''`,
@@ -170,7 +170,7 @@ interface Blocker {
 }
 
 /** Describes a holder as a run. Without one, the lock is in lock-delay or hand-back. */
-function holderOf({ label, sessionRef, metadata }: Blocker = {}): LockInfo {
+function holderOf({ label, sessionRef, metadata }: Blocker = {}): StateLockInfo {
   if (label?.startsWith(holderPrefix)) return { ID: label.slice(holderPrefix.length), ...metadata };
   const who = label || sessionRef || "lock-delay";
   return { ID: who, Who: who };

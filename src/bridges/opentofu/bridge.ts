@@ -11,7 +11,7 @@ import { expectView, HoldfastError } from "../../clients/typescript/values/index
 import { createLimitedLog } from "../common/limited-log.ts";
 import { type Bridge, createReadinessCheck, type Metric } from "../common/monitor.ts";
 import { Backend, type BackendResponse } from "./backend.ts";
-import { lockNameOf, parseOperation, Rejection } from "./operation.ts";
+import { BackendError, lockNameOf, parseOperation } from "./operation.ts";
 import { StateFolder } from "./state-folder.ts";
 
 export interface OpenTofuBridgeOptions {
@@ -35,7 +35,8 @@ export function createOpenTofuBridge({ directory, log: logLine, ...cluster }: Op
   let inFlightBytes = 0;
   const handle = async (request: IncomingMessage): Promise<BackendResponse> => {
     const bytes = checkHeaders(request);
-    if (inFlightBytes + bytes > inFlightBytesMax) throw new Rejection(503, "Too many uploads are in flight.");
+    if (inFlightBytes + bytes > inFlightBytesMax)
+      throw new BackendError(503, "Too many uploads are in flight.");
     inFlightBytes += bytes;
     try {
       const { method = "", url = "" } = request;
@@ -76,15 +77,15 @@ export function createOpenTofuBridge({ directory, log: logLine, ...cluster }: Op
 function checkHeaders({ headers }: IncomingMessage): number {
   // A web page can send requests to loopback, and can point its own host name there.
   if (!/^(127\.0\.0\.1|localhost)(:\d+)?$/.test(headers.host ?? ""))
-    throw new Rejection(421, "The Host header must be 127.0.0.1 or localhost.");
-  if (headers.origin !== undefined) throw new Rejection(403, "Requests from web pages are not allowed.");
-  if (headers["transfer-encoding"] !== undefined) throw new Rejection(411, "Content-Length is required.");
+    throw new BackendError(421, "The Host header must be 127.0.0.1 or localhost.");
+  if (headers.origin !== undefined) throw new BackendError(403, "Requests from web pages are not allowed.");
+  if (headers["transfer-encoding"] !== undefined) throw new BackendError(411, "Content-Length is required.");
   const bytes = Number(headers["content-length"] ?? 0);
-  if (bytes > bodyBytesMax) throw new Rejection(413, `A state must be at most ${bodyBytesMax} bytes.`);
+  if (bytes > bodyBytesMax) throw new BackendError(413, `A state must be at most ${bodyBytesMax} bytes.`);
   return bytes;
 }
 
-function rejectionOf(error: unknown): Rejection {
-  if (error instanceof Rejection) return error;
-  return new Rejection(error instanceof HoldfastError ? error.statusCode : 500, errorMessageOf(error));
+function rejectionOf(error: unknown): BackendError {
+  if (error instanceof BackendError) return error;
+  return new BackendError(error instanceof HoldfastError ? error.statusCode : 500, errorMessageOf(error));
 }

@@ -8,12 +8,12 @@ import { parseObject } from "../../clients/typescript/values/index.ts";
 import { fileNameOf } from "./state-folder.ts";
 
 /** The backend's description of a run: `ID`, `Who`, `Operation` and so on. */
-export type LockInfo = Readonly<Record<string, string>> & { readonly ID: string };
+export type StateLockInfo = Readonly<Record<string, string>> & { readonly ID: string };
 
 export type Operation =
   | { readonly kind: "read"; readonly name: string; readonly hasQuery: boolean }
   | { readonly kind: "write"; readonly name: string; readonly runId: string; readonly state: Buffer }
-  | { readonly kind: "lock" | "unlock"; readonly name: string; readonly info: LockInfo };
+  | { readonly kind: "lock" | "unlock"; readonly name: string; readonly info: StateLockInfo };
 
 export interface BackendRequest {
   readonly method: string;
@@ -23,13 +23,13 @@ export interface BackendRequest {
   readonly md5: string | undefined;
 }
 
-/** An error response. The backend parses its body as the `LockInfo` of the lock's holder. */
-export class Rejection extends Error {
+/** An error response. The backend parses its body as the `StateLockInfo` of the lock's holder. */
+export class BackendError extends Error {
   readonly status: number;
-  readonly holder: LockInfo;
+  readonly holder: StateLockInfo;
 
   /** The backend honors `-lock-timeout` only if the holder has an `ID`, so there always is one. */
-  constructor(status: number, message: string, holder: LockInfo = { ID: "none" }) {
+  constructor(status: number, message: string, holder: StateLockInfo = { ID: "none" }) {
     super(message);
     this.status = status;
     this.holder = holder;
@@ -49,7 +49,7 @@ export function parseOperation({ method, url, body, md5 }: BackendRequest): Oper
   if (method === "GET" && body.length === 0)
     return { kind: "read", name: checkName(path), hasQuery: search !== "" };
   if (md5 !== undefined && md5 !== createHash("md5").update(body).digest("base64"))
-    throw new Rejection(400, "The body does not match its Content-MD5 header.");
+    throw new BackendError(400, "The body does not match its Content-MD5 header.");
   const runId = searchParams.get("ID");
   if (runId && body.length > 0) return { kind: "write", name: checkName(path), runId, state: body };
   const isUnlock =
@@ -60,12 +60,12 @@ export function parseOperation({ method, url, body, md5 }: BackendRequest): Oper
 
 function checkName(name: string): string {
   const problem = lockNameErrorOf(lockNameOf(name));
-  if (problem !== undefined) throw new Rejection(400, `The lock name "${lockNameOf(name)}" ${problem}.`);
-  if (fileNameOf(name).length > fileNameBytesMax) throw new Rejection(400, "The address is too long.");
+  if (problem !== undefined) throw new BackendError(400, `The lock name "${lockNameOf(name)}" ${problem}.`);
+  if (fileNameOf(name).length > fileNameBytesMax) throw new BackendError(400, "The address is too long.");
   return name;
 }
 
-function parseLockInfo(body: Buffer, isUnlock: boolean): LockInfo {
+function parseLockInfo(body: Buffer, isUnlock: boolean): StateLockInfo {
   const fields = Object.entries(parseObject(body.toString()) ?? {});
   const info = Object.fromEntries(
     fields.filter((field): field is [string, string] => typeof field[1] === "string"),
@@ -75,5 +75,5 @@ function parseLockInfo(body: Buffer, isUnlock: boolean): LockInfo {
   const remedy = isUnlock
     ? 'Terraform omits it in force-unlock: run `holdfast release --as "tofu ID"`.'
     : "Set lock_address and unlock_address, and do not use -lock=false.";
-  throw new Rejection(400, `The request has no lock ID. ${remedy}`);
+  throw new BackendError(400, `The request has no lock ID. ${remedy}`);
 }

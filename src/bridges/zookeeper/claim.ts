@@ -5,7 +5,7 @@
 import type { ClaimView } from "../../api/types.ts";
 import { type ClaimResponse, expectView, parseClaim } from "../../clients/typescript/values/index.ts";
 import type { Contender } from "./contenders.ts";
-import type { Lease } from "./lease.ts";
+import type { BridgeLease } from "./lease.ts";
 import { nameOf } from "./paths.ts";
 import { Rejection } from "./protocol.ts";
 
@@ -31,7 +31,7 @@ const pollMs = 10_000;
 const claimIdPattern = /^zk\.(\d+)\.(\d+)$/;
 const shownDataBytesMax = 256;
 
-export class Claim implements ClaimKey {
+export class RecipeClaim implements ClaimKey {
   readonly contender: Contender;
   readonly czxid: number;
   attempt: number;
@@ -40,10 +40,15 @@ export class Claim implements ClaimKey {
   decided: Promise<void> = Promise.resolve();
   /** Once set, no further acquire is sent. */
   isAbandoned = false;
-  readonly #lease: Lease;
+  readonly #lease: BridgeLease;
   readonly #data: string;
 
-  constructor(lease: Lease, contender: Contender, { czxid, attempt }: ClaimKey, data: Buffer | undefined) {
+  constructor(
+    lease: BridgeLease,
+    contender: Contender,
+    { czxid, attempt }: ClaimKey,
+    data: Buffer | undefined,
+  ) {
     this.#lease = lease;
     this.#data = data?.toString("utf8", 0, shownDataBytesMax) ?? "";
     this.contender = contender;
@@ -103,13 +108,13 @@ export function claimIdOf({ czxid, attempt }: ClaimKey): string {
 }
 
 /** Also cancels an acquire that is still in flight, because the cluster remembers the released ID. */
-export async function release(lease: Lease, key: ClaimKey): Promise<void> {
+export async function release(lease: BridgeLease, key: ClaimKey): Promise<void> {
   await lease.request({ method: "DELETE", path: `/v1/claims/${claimIdOf(key)}` });
 }
 
 /** Returns the session's live contender claims that have changed after the revision `since`. */
 export async function listLiveClaims(
-  lease: Lease,
+  lease: BridgeLease,
   since: number,
 ): Promise<{
   readonly claims: readonly (ClaimKey & { readonly view: ClaimView })[];

@@ -8,37 +8,37 @@ import { errorMessageOf } from "../../base/error-message.ts";
 import { contenderAt, joinsQueue } from "./contenders.ts";
 import type { BridgeContext } from "./context.ts";
 import type { Draft } from "./draft.ts";
-import { Lease } from "./lease.ts";
+import { BridgeLease } from "./lease.ts";
 import { parentOf } from "./paths.ts";
 import {
+  type ConnectRequest,
   decodeRequest,
   encodeEvent,
   encodeHandshake,
   encodeResponse,
   expiredHandshake,
-  type Handshake,
-  type NodeEvent,
   type NumberedRequest,
   type ReadRequest,
   Rejection,
   type Request,
   type ResponseBody,
+  type WatchedEvent,
   type WriteRequest,
 } from "./protocol.ts";
 import { read } from "./reads.ts";
 import { RecipeLocks } from "./recipe-locks.ts";
-import type { Watcher } from "./watches.ts";
+import type { ZNodeWatcher } from "./watches.ts";
 import { checkConnection, closeSession, moveSession, openSession, type Writer, write } from "./writes.ts";
 
 /** Beyond this, no more requests are read, which bounds the work that one client can queue. */
 const backlogBytesMax = 256 * 1_024;
 
-export class Connection implements Watcher {
+export class ZooKeeperConnection implements ZNodeWatcher {
   readonly locks: RecipeLocks;
   readonly #bridge: BridgeContext;
   readonly #socket: Socket;
-  readonly #handshake: Handshake;
-  readonly #lease: Lease;
+  readonly #handshake: ConnectRequest;
+  readonly #lease: BridgeLease;
   /** The number that the cluster has recorded for this connection. */
   #number = 0;
   #isClosing = false;
@@ -51,11 +51,11 @@ export class Connection implements Watcher {
   #handled: Promise<void> = Promise.resolve();
   #backlogBytes = 0;
 
-  constructor(bridge: BridgeContext, socket: Socket, handshake: Handshake) {
+  constructor(bridge: BridgeContext, socket: Socket, handshake: ConnectRequest) {
     this.#bridge = bridge;
     this.#socket = socket;
     this.#handshake = handshake;
-    this.#lease = new Lease(bridge.requests, handshake);
+    this.#lease = new BridgeLease(bridge.requests, handshake);
     this.locks = new RecipeLocks(bridge.tree, this.#lease, {
       isCurrent: () => this.#isCurrent,
       rivalLeft: (path) => this.#announceRivalLeft(path),
@@ -112,7 +112,7 @@ export class Connection implements Watcher {
     if (!this.#isClosing && !this.#isCurrent) this.#close();
   }
 
-  notify(event: NodeEvent): void {
+  notify(event: WatchedEvent): void {
     this.#socket.write(encodeEvent(event));
   }
 

@@ -12,7 +12,7 @@ import type { HeldClaimView, KeepAliveView, SessionView } from "../../api/types.
 import type { ApiRequest, Requests } from "../../clients/typescript/routing/index.ts";
 import { type ApiResponse, expectView } from "../../clients/typescript/values/index.ts";
 import { leaseLockOf } from "./paths.ts";
-import type { Handshake } from "./protocol.ts";
+import type { ConnectRequest } from "./protocol.ts";
 
 const timeoutMsMin = 4_000;
 const timeoutMsMax = 60_000;
@@ -24,7 +24,7 @@ const respondUntilShare = 2 / 5;
 const perTryMs = 2_000;
 const passwordBytes = 16;
 
-export class Lease {
+export class BridgeLease {
   readonly sessionId: number;
   readonly password: Buffer;
   readonly #requests: Requests;
@@ -38,7 +38,7 @@ export class Lease {
   #isLost = false;
 
   /** Without a session ID in the handshake, chooses a new ID and password. */
-  constructor(requests: Requests, { sessionId, password }: Handshake) {
+  constructor(requests: Requests, { sessionId, password }: ConnectRequest) {
     this.#requests = requests;
     this.sessionId = sessionId || Number(randomBytes(8).readBigUInt64BE() >> 12n) + 1;
     this.password = sessionId === 0 ? randomBytes(passwordBytes) : password;

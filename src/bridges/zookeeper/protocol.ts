@@ -35,12 +35,12 @@ export class Rejection extends Error {
 
 export const eventCodes = { created: 1, deleted: 2, dataChanged: 3, childrenChanged: 4 } as const;
 
-export interface NodeEvent {
+export interface WatchedEvent {
   readonly kind: keyof typeof eventCodes;
   readonly path: string;
 }
 
-export interface Handshake {
+export interface ConnectRequest {
   readonly timeoutMs: number;
   /** 0 to open a new session. */
   readonly sessionId: number;
@@ -104,7 +104,7 @@ export type ResponseBody = readonly Buffer[];
 const allPermissions = 31;
 export const openAcl: ResponseBody = [int(1), int(allPermissions), string("world"), string("anyone")];
 
-export function decodeHandshake(message: Buffer): Handshake {
+export function decodeHandshake(message: Buffer): ConnectRequest {
   const reader = new Reader(message);
   // The protocol version and the client's last zxid. The handshake is a write, so the bridge is never behind.
   reader.int();
@@ -112,7 +112,7 @@ export function decodeHandshake(message: Buffer): Handshake {
   return { timeoutMs: reader.int(), sessionId: reader.long(), password: reader.buffer() ?? Buffer.alloc(0) };
 }
 
-export function encodeHandshake({ timeoutMs, sessionId, password }: Handshake): Buffer {
+export function encodeHandshake({ timeoutMs, sessionId, password }: ConnectRequest): Buffer {
   return frame([int(0), int(timeoutMs), long(sessionId), buffer(password), bool(false)]);
 }
 
@@ -180,7 +180,7 @@ export function encodeResponse(xid: number, zxid: number, result: ResponseBody |
   return frame([int(xid), long(zxid), ...fields]);
 }
 
-export function encodeEvent({ kind, path }: NodeEvent): Buffer {
+export function encodeEvent({ kind, path }: WatchedEvent): Buffer {
   const connected = 3;
   return encodeResponse(-1, -1, [int(eventCodes[kind]), int(connected), string(path)]);
 }

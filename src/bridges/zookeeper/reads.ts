@@ -14,14 +14,14 @@ import {
 import type { RecipeLocks } from "./recipe-locks.ts";
 import type { ZNode } from "./records.ts";
 import type { Tree } from "./tree.ts";
-import type { Watcher, Watches, WatchKind } from "./watches.ts";
+import type { Watches, WatchKind, ZNodeWatcher } from "./watches.ts";
 
 /** The state that one connection reads. */
 export interface ReadScope {
   readonly tree: Tree;
   readonly watches: Watches;
   readonly locks: RecipeLocks;
-  readonly watcher: Watcher;
+  readonly watcher: ZNodeWatcher;
 }
 
 /** The kinds of watch for each of ZooKeeper's watcher types. */

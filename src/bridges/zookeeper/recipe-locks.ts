@@ -8,9 +8,9 @@
  */
 import type { ClaimView, HeldClaimView, LockView } from "../../api/types.ts";
 import { expectView } from "../../clients/typescript/values/index.ts";
-import { Claim, type ClaimKey, claimIdOf, listLiveClaims, release, waitMs } from "./claim.ts";
+import { type ClaimKey, claimIdOf, listLiveClaims, RecipeClaim, release, waitMs } from "./claim.ts";
 import { type Contender, contenderAt, leadersOf, withRivalAt } from "./contenders.ts";
-import type { Lease } from "./lease.ts";
+import type { BridgeLease } from "./lease.ts";
 import { nameOf, parentOf } from "./paths.ts";
 import { emptyNode, type ZNode } from "./records.ts";
 import type { Tree } from "./tree.ts";
@@ -32,17 +32,17 @@ const handOffMs = 2_000;
 
 export class RecipeLocks {
   readonly #tree: Tree;
-  readonly #lease: Lease;
+  readonly #lease: BridgeLease;
   readonly #host: RecipeLocksHost;
   /** By the contender's czxid, because a path can be reused. */
-  readonly #claims = new Map<number, Claim>();
+  readonly #claims = new Map<number, RecipeClaim>();
   /** By path: the readers that may claim only after an earlier reader of this session has the lock. */
   readonly #deferred = new Map<string, Contender>();
   /** The session's claims are known up to this revision. */
   #revision = 0;
   #isStopped = false;
 
-  constructor(tree: Tree, lease: Lease, host: RecipeLocksHost) {
+  constructor(tree: Tree, lease: BridgeLease, host: RecipeLocksHost) {
     this.#tree = tree;
     this.#lease = lease;
     this.#host = host;
@@ -88,7 +88,7 @@ export class RecipeLocks {
     const { path, parent } = contender;
     const isOwn = this.#tree.nodes.get(path)?.owner === this.#lease.sessionId;
     if (!isOwn || this.#claimAt(path) !== undefined) return void this.#deferred.delete(path);
-    const isBehindReader = (other: Claim): boolean =>
+    const isBehindReader = (other: RecipeClaim): boolean =>
       other.contender.parent === parent &&
       other.contender.isShared &&
       other.contender.number < contender.number &&
@@ -98,7 +98,7 @@ export class RecipeLocks {
   }
 
   writeLockIn(parent: string): Contender | undefined {
-    const isWriteLock = (claim: Claim): boolean =>
+    const isWriteLock = (claim: RecipeClaim): boolean =>
       claim.state.kind === "held" &&
       claim.contender.marker === "__WRIT__" &&
       this.#claimAt(claim.contender.path) === claim;
@@ -124,7 +124,7 @@ export class RecipeLocks {
   pending(parent?: string): readonly Promise<void>[] {
     // A listing must never find a reader with neither a claim nor a rival.
     this.#claimDeferred();
-    const isPending = ({ state, contender }: Claim): boolean =>
+    const isPending = ({ state, contender }: RecipeClaim): boolean =>
       state.kind === "pending" && contender.parent === (parent ?? contender.parent);
     return [...this.#claims.values()].filter(isPending).map(({ decided }) => decided);
   }
@@ -157,7 +157,7 @@ export class RecipeLocks {
       (other) => contender.isShared && other.parent === parent && other.number < number,
     );
     const placed = withRivalAt(contender, Math.max(0, ...earlier.map((other) => other.number)));
-    const claim = new Claim(this.#lease, placed, { czxid: node.czxid, attempt }, node.data);
+    const claim = new RecipeClaim(this.#lease, placed, { czxid: node.czxid, attempt }, node.data);
     this.#claims.set(claim.czxid, claim);
     this.#deferred.delete(contender.path);
     // No hand-off is in progress while this session has the lock, and a wait would delay its delete.
@@ -182,7 +182,7 @@ export class RecipeLocks {
       // A holder does not list again, so its claim must count as held before its first request.
       const contender = own ?? (await this.#findDowngraded(key, view));
       if (contender !== undefined) {
-        const claim = new Claim(this.#lease, contender, key, undefined);
+        const claim = new RecipeClaim(this.#lease, contender, key, undefined);
         claim.state = { kind: "held", fence: view.fence };
         return void this.#claims.set(key.czxid, claim);
       }
@@ -202,7 +202,7 @@ export class RecipeLocks {
     return name === undefined ? undefined : contenderAt(`${reader.parent}/${name}`);
   }
 
-  async #awaitGrant(claim: Claim): Promise<void> {
+  async #awaitGrant(claim: RecipeClaim): Promise<void> {
     if (claim.state.kind !== "waiting") return;
     while (claim.state.kind === "waiting" && !claim.isAbandoned) {
       await this.#maybeCompleteDowngrade(claim.contender);
@@ -230,13 +230,13 @@ export class RecipeLocks {
   }
 
   /** Returns the waiting claims whose contenders no other claim covers. */
-  #blocked(): readonly Claim[] {
+  #blocked(): readonly RecipeClaim[] {
     return [...this.#claims.values()].filter(
       (claim) => claim.state.kind === "waiting" && !this.#isCovered(claim),
     );
   }
 
-  #isCovered({ state, contender }: Claim): boolean {
+  #isCovered({ state, contender }: RecipeClaim): boolean {
     return state.kind === "held" || this.#writerOf(contender) !== undefined;
   }
 
@@ -249,17 +249,17 @@ export class RecipeLocks {
   }
 
   /** Returns the held claim of the writer that `reader` downgrades. */
-  #writerOf(reader: Contender): Claim | undefined {
+  #writerOf(reader: Contender): RecipeClaim | undefined {
     if (!reader.isShared) return undefined;
     return [...this.#claims.values()].find((claim) => this.#isDowngrade(claim, reader));
   }
 
-  #readersOf(writer: Claim): readonly Contender[] {
+  #readersOf(writer: RecipeClaim): readonly Contender[] {
     if (writer.contender.marker !== "__WRIT__") return [];
     return this.#contenders().filter((reader) => this.#isDowngrade(writer, reader));
   }
 
-  #isDowngrade({ contender: writer, state, czxid }: Claim, reader: Contender): boolean {
+  #isDowngrade({ contender: writer, state, czxid }: RecipeClaim, reader: Contender): boolean {
     if (writer.marker !== "__WRIT__" || reader.marker !== "__READ__" || state.kind !== "held") return false;
     if (writer.parent !== reader.parent || writer.number !== reader.number) return false;
     // The numbers start again if the parent is recreated.
@@ -267,7 +267,7 @@ export class RecipeLocks {
     return isSameParent && this.#tree.nodes.get(reader.path)?.owner === this.#lease.sessionId;
   }
 
-  #claimAt(path: string): Claim | undefined {
+  #claimAt(path: string): RecipeClaim | undefined {
     return this.#claims.get(this.#tree.nodes.get(path)?.czxid ?? -1);
   }
 

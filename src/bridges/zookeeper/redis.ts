@@ -7,7 +7,7 @@ import { connect as connectSecurely } from "node:tls";
 import type { Requests } from "../../clients/typescript/routing/index.ts";
 import { caFor, lookup, reloadCa, reloadToken, tokenFor } from "../../clients/typescript/transport/index.ts";
 
-export interface RedisReply {
+export interface TextReply {
   readonly isError: boolean;
   readonly text: string;
 }
@@ -33,7 +33,7 @@ export class RedisClient {
   }
 
   /** Rejects if the connection fails, in which case the command may or may not have run. */
-  async call(words: readonly string[]): Promise<RedisReply> {
+  async call(words: readonly string[]): Promise<TextReply> {
     await Promise.all([reloadCa(undefined), reloadToken(undefined)]);
     if (this.#preferred !== this.#nodes.origin) this.close();
     const socket = this.#socket ?? this.#connect();
@@ -51,11 +51,11 @@ export class RedisClient {
     this.#socket = undefined;
   }
 
-  #send(socket: Socket, words: readonly string[]): Promise<RedisReply> {
+  #send(socket: Socket, words: readonly string[]): Promise<TextReply> {
     return new Promise((resolve, reject) => {
       if (socket.destroyed) throw new Error("the connection to the cluster was closed");
       const timer = setTimeout(() => socket.destroy(new Error("the node did not respond")), replyMsMax);
-      const settle = (reply: RedisReply | Error): void => {
+      const settle = (reply: TextReply | Error): void => {
         socket.off("reply", settle);
         clearTimeout(timer);
         if (reply instanceof Error) return reject(reply);

@@ -6,7 +6,7 @@ import { randomUUID } from "node:crypto";
 import { headPath, keyOf, turnPath, urgentTurnPath } from "./paths.ts";
 import { Rejection } from "./protocol.ts";
 import type { Values } from "./records.ts";
-import type { RedisClient, RedisReply } from "./redis.ts";
+import type { RedisClient, TextReply } from "./redis.ts";
 
 export interface Commit {
   /** The head that the commit was computed from. */
@@ -102,7 +102,7 @@ export class Store {
   }
 }
 
-function resultOf({ isError, text }: RedisReply): StoreResult {
+function resultOf({ isError, text }: TextReply): StoreResult {
   if (!isError) return { kind: text === "1" ? "stored" : "conflict" };
   if (/^TRYAGAIN (?!contention)/.test(text)) return { kind: "failed", error: new Error(text) };
   const code = /^NO(AUTH|PERM)/.test(text)

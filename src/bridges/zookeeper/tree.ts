@@ -4,11 +4,11 @@
  * state, so the same code serves a single commit and a reload after a gap in the change feed.
  */
 import { headPath, isValidPath, nameOf, parentOf, sessionOfPath, sessionPathOf } from "./paths.ts";
-import type { NodeEvent } from "./protocol.ts";
+import type { WatchedEvent } from "./protocol.ts";
 import { decodeNode, type Values, type ZNode, zxidOfHead } from "./records.ts";
 
 export interface TreeChange {
-  readonly events: readonly NodeEvent[];
+  readonly events: readonly WatchedEvent[];
   /** The ephemeral nodes that have been deleted. */
   readonly deleted: readonly { readonly path: string; readonly owner: number }[];
   /** The sessions that have opened, moved to another connection, or closed. */
@@ -88,7 +88,7 @@ export class Tree {
   }
 
   #update(values: Values, isReload: boolean): void {
-    const events: NodeEvent[] = [];
+    const events: WatchedEvent[] = [];
     const sessions: number[] = [];
     const deleted: TreeChange["deleted"][number][] = [];
     for (const [path, value] of values) {
@@ -122,10 +122,14 @@ export class Tree {
   }
 }
 
-function eventsOf(path: string, before: ZNode | undefined, after: ZNode | undefined): readonly NodeEvent[] {
+function eventsOf(
+  path: string,
+  before: ZNode | undefined,
+  after: ZNode | undefined,
+): readonly WatchedEvent[] {
   if (before?.czxid === after?.czxid)
     return before?.mzxid === after?.mzxid ? [] : [{ kind: "dataChanged", path }];
-  const events: NodeEvent[] = [];
+  const events: WatchedEvent[] = [];
   if (before !== undefined) events.push({ kind: "deleted", path });
   if (after !== undefined) events.push({ kind: "created", path });
   return [...events, { kind: "childrenChanged", path: parentOf(path) }];

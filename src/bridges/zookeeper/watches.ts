@@ -3,19 +3,19 @@
  * reads the tree, and the tree reports a change in the step that applies it. So a watch fires only for a
  * later change, and before any response that shows this change.
  */
-import { type NodeEvent, Rejection } from "./protocol.ts";
+import { Rejection, type WatchedEvent } from "./protocol.ts";
 import { addTo, removeFrom } from "./tree.ts";
 
 /** As in ZooKeeper, a watch for a node's creation is a data watch. */
 export type WatchKind = "data" | "children";
 
-export interface Watcher {
-  notify(event: NodeEvent): void;
+export interface ZNodeWatcher {
+  notify(event: WatchedEvent): void;
 }
 
 const watchesPerConnectionMax = 10_000;
 
-const firedBy: Readonly<Record<NodeEvent["kind"], readonly WatchKind[]>> = {
+const firedBy: Readonly<Record<WatchedEvent["kind"], readonly WatchKind[]>> = {
   created: ["data"],
   dataChanged: ["data"],
   deleted: ["data", "children"],
@@ -24,8 +24,8 @@ const firedBy: Readonly<Record<NodeEvent["kind"], readonly WatchKind[]>> = {
 
 export class Watches {
   /** Both maps identify a watch by its kind and path. */
-  readonly #watchers = new Map<string, Set<Watcher>>();
-  readonly #byWatcher = new Map<Watcher, Set<string>>();
+  readonly #watchers = new Map<string, Set<ZNodeWatcher>>();
+  readonly #byWatcher = new Map<ZNodeWatcher, Set<string>>();
   readonly #sizeMax: number;
   #size = 0;
 
@@ -37,11 +37,11 @@ export class Watches {
     return this.#size;
   }
 
-  has(watcher: Watcher, kind: WatchKind, path: string): boolean {
+  has(watcher: ZNodeWatcher, kind: WatchKind, path: string): boolean {
     return this.#byWatcher.get(watcher)?.has(`${kind} ${path}`) === true;
   }
 
-  add(watcher: Watcher, kind: WatchKind, path: string): void {
+  add(watcher: ZNodeWatcher, kind: WatchKind, path: string): void {
     if (this.has(watcher, kind, path)) return;
     if ((this.#byWatcher.get(watcher)?.size ?? 0) >= watchesPerConnectionMax)
       throw new Rejection("systemError", `a connection can have at most ${watchesPerConnectionMax} watches`);
@@ -52,27 +52,27 @@ export class Watches {
     addTo(this.#byWatcher, watcher, `${kind} ${path}`);
   }
 
-  remove(watcher: Watcher, kind: WatchKind, path: string): void {
+  remove(watcher: ZNodeWatcher, kind: WatchKind, path: string): void {
     if (this.has(watcher, kind, path)) this.#size--;
     removeFrom(this.#watchers, `${kind} ${path}`, watcher);
     removeFrom(this.#byWatcher, watcher, `${kind} ${path}`);
   }
 
-  removeAll(watcher: Watcher): void {
+  removeAll(watcher: ZNodeWatcher): void {
     for (const watch of this.#byWatcher.get(watcher) ?? []) removeFrom(this.#watchers, watch, watcher);
     this.#size -= this.#byWatcher.get(watcher)?.size ?? 0;
     this.#byWatcher.delete(watcher);
   }
 
   /** Notifies each affected watcher once, even if it has both kinds of watch. */
-  fire(event: NodeEvent): void {
+  fire(event: WatchedEvent): void {
     const watchers = firedBy[event.kind].flatMap((kind) => [
       ...(this.#watchers.get(`${kind} ${event.path}`) ?? []),
     ]);
     for (const watcher of watchers) this.fireFor(watcher, event);
   }
 
-  fireFor(watcher: Watcher, event: NodeEvent): void {
+  fireFor(watcher: ZNodeWatcher, event: WatchedEvent): void {
     const kinds = firedBy[event.kind].filter((kind) => this.has(watcher, kind, event.path));
     for (const kind of kinds) this.remove(watcher, kind, event.path);
     if (kinds.length > 0) watcher.notify(event);

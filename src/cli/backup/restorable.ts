@@ -1,6 +1,6 @@
 /** The checks and warnings that `cluster restore` and `install --restore` share. Never writes. */
 import { createReadStream } from "node:fs";
-import { countSessions, type LockState } from "../../core/locks/records.ts";
+import { countSessions, type MachineState } from "../../core/locks/records.ts";
 import type { BufferedBackup } from "../../server/snapshots/backup-file.ts";
 import { CliError, exitCodes, usageError } from "../exit-codes.ts";
 import { unusableFileFailure } from "./unusable-file.ts";
@@ -54,12 +54,12 @@ function checkClock(backupMs: number, ignoresClock: boolean): void {
   throw new CliError({ exitCode: exitCodes.cannotCreate, code: "clock-behind", detail });
 }
 
-export function tokenNamesOf({ tokens }: LockState): readonly string[] {
+export function tokenNamesOf({ tokens }: MachineState): readonly string[] {
   return [...tokens.values()].map(({ name }) => name).sort();
 }
 
 /** Describes what a restore does to clients and to their tokens. */
-export function formatRestoreWarnings(state: LockState): string {
+export function formatRestoreWarnings(state: MachineState): string {
   const lines = [
     `This creates a new cluster: ${countSessions(state)} ${countSessions(state) === 1 ? "session" : "sessions"} will end, and fencing tokens resume far above the old ones.`,
     "Clients of the old cluster may act on their locks until their leases expire. Stop them, or wait for the longest TTL in use to elapse after the old cluster stopped.",

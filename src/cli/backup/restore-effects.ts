@@ -5,7 +5,7 @@ import { printable } from "../../base/printable.ts";
 import { shellQuote } from "../../base/shell-quote.ts";
 import { lockDelayOf, minHoldEnd } from "../../core/locks/endings.ts";
 import { isOverdue, type JobStatus, jobStatusesOf, runningSinceOf } from "../../core/locks/job-state.ts";
-import { type Barrier, keysSessionId, type LockState } from "../../core/locks/records.ts";
+import { type Barrier, keysSessionId, type MachineState } from "../../core/locks/records.ts";
 import { forceUnlockCommand } from "../force-unlock.ts";
 import { age } from "../messages.ts";
 
@@ -42,7 +42,7 @@ type PredictedBarrier = Pick<Barrier, "fence" | "resources" | "session" | "delay
 const itemsMax = 1_000;
 const linesMax = 20;
 
-export function previewRestore(state: LockState, nowWallMs: number): RestoreEffects {
+export function previewRestore(state: MachineState, nowWallMs: number): RestoreEffects {
   const jobs = jobStatusesOf(state)
     .filter((job) => runningSinceOf(job) !== undefined || isOverdue(job, nowWallMs))
     .sort((a, b) => compareStrings(a.name, b.name))
@@ -61,7 +61,7 @@ function affectedJobOf(job: JobStatus): AffectedJob {
   };
 }
 
-function listBlocked(state: LockState): Listing<BlockedHold> {
+function listBlocked(state: MachineState): Listing<BlockedHold> {
   const longest: BlockedHold[] = [];
   const trim = (): void =>
     void longest.sort((a, b) => b.blockedMs - a.blockedMs || a.fence - b.fence).splice(itemsMax);
@@ -80,7 +80,7 @@ function listBlocked(state: LockState): Listing<BlockedHold> {
 }
 
 /** Predicts the result of `prepareRestore`. Running it would unpack every hold, which multiplies the memory needed. */
-function* barriersAfterRestore(state: LockState): Generator<PredictedBarrier, void> {
+function* barriersAfterRestore(state: MachineState): Generator<PredictedBarrier, void> {
   yield* state.barriers.values();
   // Longest first, so that most holds are only counted.
   for (const session of [...state.sessions.values()].sort((a, b) => b.expiresAt - a.expiresAt)) {

@@ -1,27 +1,29 @@
 /** `holdfast history`: who held a lock, who waited, and how each claim ended. */
 import { toNfc } from "../../api/names.ts";
-import type { HistoryClaimView } from "../../api/types.ts";
+import type { HistoryClaimView, HistoryView } from "../../api/types.ts";
+import { viewOf } from "../../clients/typescript/values/index.ts";
 import type { Online } from "../declare.ts";
 import { Caveats } from "../history/caveats.ts";
-import { resolveGroup } from "../history/groups.ts";
 import { fetchLiveClaims, type LiveClaim } from "../history/older-nodes.ts";
 import {
   fetchLivePage,
   type HistoryRun,
-  type NameFilter,
+  type NameOrPrefix,
+  pathWith,
   preferLeader,
   readClaims,
+  requestHistory,
 } from "../history/pages.ts";
 import { boundsOf, formatBounds, type PeriodOptions } from "../history/period.ts";
 import { namesOf } from "../history/record-stats.ts";
 import { rankedStats, statsByName, statsRow } from "../history/stats.ts";
-import { connect } from "../http-client.ts";
+import { connect, type HttpClient } from "../http-client.ts";
 import { age } from "../messages.ts";
 import { lockNameOf } from "../operands.ts";
 import { type TableRow, table } from "../output.ts";
 import { formatTime } from "../times.ts";
 
-export interface HistoryOptions extends PeriodOptions {
+export interface HistoryCommandOptions extends PeriodOptions {
   readonly prefix?: boolean;
   readonly token?: string;
   readonly fence?: number;
@@ -31,14 +33,14 @@ export interface HistoryOptions extends PeriodOptions {
   readonly failed?: boolean;
 }
 
-type Run = HistoryRun & Online<HistoryOptions>;
+type Run = HistoryRun & Online<HistoryCommandOptions>;
 
 type EndedClaim = HistoryClaimView & { readonly state: "ended" };
 type ListedClaim = LiveClaim | EndedClaim;
 
 const defaultLimit = 50;
 
-export async function history(invocation: Online<HistoryOptions>): Promise<void> {
+export async function history(invocation: Online<HistoryCommandOptions>): Promise<void> {
   const { operands, options, output } = invocation;
   const { token, fence, limit, stats = false, ranked = false } = options;
   const given = nameFilterOf(operands[0], options.prefix === true);
@@ -61,7 +63,7 @@ export async function history(invocation: Online<HistoryOptions>): Promise<void>
   run.caveats.report(output);
 }
 
-function nameFilterOf(operand: string | undefined, isPrefix: boolean): NameFilter {
+function nameFilterOf(operand: string | undefined, isPrefix: boolean): NameOrPrefix {
   if (operand === undefined || isPrefix || operand.endsWith("/")) return { prefix: toNfc(operand ?? "") };
   return { name: lockNameOf(operand) };
 }
@@ -128,4 +130,34 @@ function claimRow(claim: ListedClaim): TableRow {
 function formatOutcome({ outcome, cause, revokeReason }: HistoryClaimView): string | undefined {
   const why = revokeReason === undefined ? cause : `revoked: ${revokeReason}`;
   return outcome === undefined || why === undefined ? (outcome ?? why) : `${outcome} (${why})`;
+}
+
+interface Selection {
+  /** Accepts at least the selected names. */
+  readonly filter: NameOrPrefix;
+  /** The query parameters that select them. */
+  readonly query: Readonly<Record<string, string>>;
+}
+
+/**
+ * Resolves the names that `--stats` prints for groups (`orders/*`) and directories (`users/**`).
+ *
+ * A lock's own name may contain `*`, and then takes precedence.
+ */
+async function resolveGroup(client: HttpClient, filter: NameOrPrefix): Promise<Selection> {
+  const literal = { filter, query: filter };
+  if (!("name" in filter) || !filter.name.includes("*")) return literal;
+  const { name } = filter;
+  const own = await probe(client, { name });
+  if (own === undefined || own.items.length + (own.live?.length ?? 0) > 0) return literal;
+  const stem = { prefix: name.slice(0, name.indexOf("*")) };
+  if (name === `${stem.prefix}**`) return { filter: stem, query: stem };
+  const query = { name, group: "true" };
+  // Nodes before 0.6.0 reject the parameter.
+  return (await probe(client, query)) === undefined ? literal : { filter: stem, query };
+}
+
+async function probe(client: HttpClient, query: Selection["query"]): Promise<HistoryView | undefined> {
+  const path = pathWith("/v1/history", { ...query, live: "true", limit: "1" });
+  return viewOf<HistoryView>(await requestHistory(client, { method: "GET", path }));
 }

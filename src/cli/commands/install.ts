@@ -11,7 +11,7 @@ import { exitCodes } from "../exit-codes.ts";
 import { checkArchive, planProgram, planUnit } from "../install/archive.ts";
 import { planBackups } from "../install/backup-timer.ts";
 import { planCertificates } from "../install/certificates.ts";
-import { type Origin, planData } from "../install/data.ts";
+import { type DataOrigin, planData } from "../install/data.ts";
 import { configPath, dataPathOf, nodeUnitFile, nodeUnitOf, stateDirectory } from "../install/layout.ts";
 import { probeAll, probeSettled } from "../install/probe.ts";
 import { planRollback } from "../install/rollback.ts";
@@ -55,7 +55,10 @@ export async function install({ options, output }: Invocation<InstallOptions>): 
   );
 }
 
-async function originOf({ join, restore, despiteClock }: InstallOptions, output: Output): Promise<Origin> {
+async function originOf(
+  { join, restore, despiteClock }: InstallOptions,
+  output: Output,
+): Promise<DataOrigin> {
   if (restore === undefined) return { kind: join === true ? "join" : "bootstrap" };
   const { loaded, sha256, content } = await readRestorable(restore, despiteClock === true);
   const warnings = formatRestoreWarnings(loaded.state);
@@ -66,7 +69,7 @@ async function originOf({ join, restore, despiteClock }: InstallOptions, output:
 
 async function plan(
   target: Target,
-  origin: Origin,
+  origin: DataOrigin,
   options: InstallOptions,
   output: Output,
 ): Promise<readonly Step[]> {

@@ -42,7 +42,7 @@ import type {
 } from "./report.ts";
 import { type ExaminedSnapshot, examineSnapshots } from "./snapshot-check.ts";
 import type { StoreTask, TriedStart } from "./store-child.ts";
-import type { Survey } from "./survey.ts";
+import type { StoreSurvey } from "./survey.ts";
 
 export interface Examination {
   readonly report: DoctorReport;
@@ -142,7 +142,10 @@ function describeSlot({ state: { step, term, vote } }: AnchorSlot): AnchorSlotRe
   return { step, term, vote };
 }
 
-function describeStore(copy: DirectoryCopy, survey: Survey | undefined): ReadResult<StoreReport> | undefined {
+function describeStore(
+  copy: DirectoryCopy,
+  survey: StoreSurvey | undefined,
+): ReadResult<StoreReport> | undefined {
   if (survey !== undefined) return { readable: true, ...survey.summary };
   return copy.store !== undefined
     ? { readable: false, why: "reading the store crashes the process" }
@@ -152,7 +155,7 @@ function describeStore(copy: DirectoryCopy, survey: Survey | undefined): ReadRes
 /** Checks a snapshot against the log, as startup does. */
 function describeSnapshot(
   { loaded, ...details }: ExaminedSnapshot,
-  survey: Survey | undefined,
+  survey: StoreSurvey | undefined,
 ): SnapshotReport {
   if (survey?.summary.step === undefined) return details;
   const { boundary, snapshot } = survey.summary;
@@ -168,7 +171,7 @@ function describeSnapshot(
  * Returns true if the snapshot belongs to this log. Also returns true if corruption has removed the log entry
  * needed for the check.
  */
-function isOfLog(last: LogBoundary, { positions, summary: details }: Survey): boolean {
+function isOfLog(last: LogBoundary, { positions, summary: details }: StoreSurvey): boolean {
   const held = positions.find(({ index }) => index === last.index);
   return held === undefined ? details.faults.length > 0 : isSamePrefix(held, last);
 }
@@ -205,7 +208,7 @@ function unwritable(path: string): readonly string[] {
  * Warns about corruption that the trial start did not encounter. At startup, a node reads very few of the log
  * entries that precede the latest snapshot.
  */
-function latentCorruption({ kind }: DoctorVerdict, survey: Survey | undefined): readonly string[] {
+function latentCorruption({ kind }: DoctorVerdict, survey: StoreSurvey | undefined): readonly string[] {
   if (kind !== "sound" || survey === undefined || survey.summary.faults.length === 0) return [];
   return [
     "the log has corrupt entries, which are needed only if the latest snapshot becomes unusable: check the disk",
@@ -228,7 +231,7 @@ async function tryStart(path: string, task: StoreTask) {
   // was only read.
   if (first !== undefined && tried.verdict.kind === "unusable" && isOutOfSpace(tried.verdict.text))
     throw outOfSpaceError((JSON.parse(first) as TriedStart).verdict.text);
-  return { tried, survey: second === undefined ? undefined : parseLine<Survey>(second) };
+  return { tried, survey: second === undefined ? undefined : parseLine<StoreSurvey>(second) };
 }
 
 /**

@@ -8,7 +8,7 @@ import { identityMember, type Roster, rosterMembers } from "../../base/identity.
 import { decodeCommand } from "../../core/codec/command.ts";
 import { apply, NewerVersionError } from "../../core/locks/machine.ts";
 import { createLockState } from "../../core/locks/packed/state.ts";
-import type { LockState } from "../../core/locks/records.ts";
+import type { MachineState } from "../../core/locks/records.ts";
 import { stateHash } from "../../core/locks/snapshot/hash.ts";
 import { emptyBoundary } from "../../core/raft/chain.ts";
 import {
@@ -124,7 +124,7 @@ function identityOf({ report: { identity } }: RecoverySource): IdentityReport | 
  * Further entries are applied offline.
  */
 interface Replay {
-  readonly state: LockState;
+  readonly state: MachineState;
   last: LogBoundary;
   configuration: ConfigurationAt;
 }

@@ -12,7 +12,7 @@ import { asDirectoryError } from "../../server/storage/failure.ts";
 import { readIdentity } from "../../server/storage/identity.ts";
 import type { DoctorVerdict } from "./report.ts";
 import { startAs } from "./start.ts";
-import { type Survey, surveyStore } from "./survey.ts";
+import { type StoreSurvey, surveyStore } from "./survey.ts";
 
 export interface StoreTask {
   /** Copies of the directory and of its store, if any. Both copies are opened and modified. */
@@ -39,7 +39,7 @@ for await (const line of createInterface({ input: process.stdin })) {
 }
 
 /** Writes synchronously, so that the line is not lost if the process aborts. */
-function writeLine(line: TriedStart | Survey): void {
+function writeLine(line: TriedStart | StoreSurvey): void {
   writeFileSync(process.stdout.fd, `${JSON.stringify(line)}\n`);
 }
 

@@ -15,7 +15,7 @@ import { openDatabase, readComplaints, type StoreDatabase } from "../../server/s
 import { discontinuityOf } from "../../server/storage/store-reader.ts";
 import type { AnchorSlotReport, EntryPosition, StoreReport } from "./report.ts";
 
-export interface Survey {
+export interface StoreSurvey {
   readonly summary: StoreReport;
   /** The positions of the entries at the requested indexes. */
   readonly positions: readonly LogBoundary[];
@@ -41,7 +41,7 @@ export type SeenRecord =
 const faultsMax = 5;
 
 /** Surveys the store at `path`, which must be a copy. Never rejects because of the store's contents. */
-export async function surveyStore(path: string, indexes: readonly LogIndex[]): Promise<Survey> {
+export async function surveyStore(path: string, indexes: readonly LogIndex[]): Promise<StoreSurvey> {
   const faults: string[] = [];
   const positions: LogBoundary[] = [];
   const seen: { head?: AnchorSlotReport; start?: LogStart; first?: LogBoundary; last?: LogBoundary } = {};

@@ -9,11 +9,11 @@ import { CliError, exitCodes } from "../exit-codes.ts";
 import type { ApiRequest, ApiResponse, HttpClient } from "../http-client.ts";
 import type { Caveats } from "./caveats.ts";
 
-export type NameFilter = { readonly name: string } | { readonly prefix: string };
+export type NameOrPrefix = { readonly name: string } | { readonly prefix: string };
 
 export interface HistoryRun {
   readonly client: HttpClient;
-  readonly filter: NameFilter;
+  readonly filter: NameOrPrefix;
   readonly parameters: Parameters;
   readonly caveats: Caveats;
 }

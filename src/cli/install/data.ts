@@ -13,7 +13,7 @@ import { asServiceUser, createServiceDirectory, hasContent, isMountPoint, runCom
 import type { Target } from "./target.ts";
 
 /** How the node gets its first state. */
-export type Origin =
+export type DataOrigin =
   | { readonly kind: "bootstrap" }
   | { readonly kind: "join" }
   | {
@@ -30,7 +30,7 @@ export interface Running {
   readonly established: readonly string[];
 }
 
-export function planData(target: Target, origin: Origin, running: Running): readonly Step[] {
+export function planData(target: Target, origin: DataOrigin, running: Running): readonly Step[] {
   const path = dataPathOf(target.self.id);
   const hasData = existsSync(path) && dataNamesIn(path).length > 0;
   if (origin.kind === "restore") {
@@ -59,7 +59,7 @@ function directoryOf({ config: { clusterName }, self: { id } }: Target) {
   return { path: dataPathOf(id), clusterName, name: id };
 }
 
-function checkUsable({ config, self: { id } }: Target, origin: Origin): void {
+function checkUsable({ config, self: { id } }: Target, origin: DataOrigin): void {
   const path = dataPathOf(id);
   const reject = (problem: string, remedy: string): never => {
     throw rejection(`${path} ${problem}`, remedy, exitCodes.cannotCreate);
@@ -141,7 +141,7 @@ function moveContents(path: string, aside: string): void {
   renameSync(staging, aside);
 }
 
-function restoreStep(target: Target, backup: Extract<Origin, { kind: "restore" }>): Step {
+function restoreStep(target: Target, backup: Extract<DataOrigin, { kind: "restore" }>): Step {
   const directory = directoryOf(target);
   const run = (): void => {
     prepareDirectory(directory.path);

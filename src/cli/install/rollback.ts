@@ -5,7 +5,7 @@
  */
 import { existsSync, readlinkSync, rmSync } from "node:fs";
 import { errorMessageOf } from "../../base/error-message.ts";
-import type { Health } from "../../server/readiness-probe.ts";
+import type { ProbedState } from "../../server/readiness-probe.ts";
 import { CliError, exitCodes } from "../exit-codes.ts";
 import { planBackupProgram } from "./backup-timer.ts";
 import { commandPath, nodeUnitOf, previousCommandPath } from "./layout.ts";
@@ -16,7 +16,7 @@ import type { Target } from "./target.ts";
 
 export function planRollback(
   target: Target,
-  health: ReadonlyMap<string, Health>,
+  health: ReadonlyMap<string, ProbedState>,
   options: ServiceOptions,
 ): readonly Step[] {
   if (!existsSync(previousCommandPath))

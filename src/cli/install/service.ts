@@ -2,7 +2,7 @@
 import { existsSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { formatAddress } from "../../base/host-port.ts";
 import { sleep } from "../../clients/typescript/transport/index.ts";
-import { type Health, probe } from "../../server/readiness-probe.ts";
+import { type ProbedState, probe } from "../../server/readiness-probe.ts";
 import { readIdentity } from "../../server/storage/identity.ts";
 import { CliError, exitCodes } from "../exit-codes.ts";
 import { configDirectory, dataPathOf, nodeUnitOf } from "./layout.ts";
@@ -17,7 +17,7 @@ export interface ServiceOptions {
   readonly within: number;
 }
 
-export interface Changes {
+export interface ServiceChanges {
   /** Steps that take effect only when the node starts. */
   readonly needRestart: readonly Step[];
   readonly needReload: readonly Step[];
@@ -26,8 +26,8 @@ export interface Changes {
 /** Returns the changes, followed by the steps that put them into effect. `health` has every member's. */
 export function planService(
   target: Target,
-  { needRestart, needReload }: Changes,
-  health: ReadonlyMap<string, Health>,
+  { needRestart, needReload }: ServiceChanges,
+  health: ReadonlyMap<string, ProbedState>,
   options: ServiceOptions,
 ): readonly Step[] {
   const { id } = target.self;
@@ -72,7 +72,7 @@ function withMarker({ text, run }: Step, marker: string): Step {
  * Allows the restart if no member is ready, because there is no quorum to protect. Also allows it if all other
  * members are ready, because a cluster of one or two has no better moment.
  */
-export function checkQuorum(self: string, health: ReadonlyMap<string, Health>): void {
+export function checkQuorum(self: string, health: ReadonlyMap<string, ProbedState>): void {
   if (![...health.values()].includes("ready")) return;
   const others = [...health.keys()].filter((id) => id !== self);
   const unready = others.filter((id) => health.get(id) !== "ready");
@@ -85,7 +85,7 @@ export function checkQuorum(self: string, health: ReadonlyMap<string, Health>): 
 }
 
 /** Returns false if the node may have to wait for an operator: to admit it, or to start other hosts. */
-function canBecomeReady(self: string, before: ReadonlyMap<string, Health>): boolean {
+function canBecomeReady(self: string, before: ReadonlyMap<string, ProbedState>): boolean {
   if (before.get(self) === "ready") return true;
   if (readIdentity(dataPathOf(self))?.state === "joining") return false;
   return [...before].every(([id, health]) => id === self || health !== "down");
@@ -94,7 +94,7 @@ function canBecomeReady(self: string, before: ReadonlyMap<string, Health>): bool
 /** `before` has every member's health before the restart. */
 export async function restartNode(
   { self }: Target,
-  before: ReadonlyMap<string, Health>,
+  before: ReadonlyMap<string, ProbedState>,
   withinMs: number,
 ): Promise<void> {
   const unit = nodeUnitOf(self.id);

@@ -7,7 +7,7 @@ import { basename } from "node:path";
 import type { HeldClaimView, WaitingClaimView } from "../../api/types.ts";
 import { printable } from "../../base/printable.ts";
 import type { ClaimScope } from "../../clients/typescript/acquire/index.ts";
-import type { JobReport } from "../../clients/typescript/protocol/index.ts";
+import type { OutcomeReport } from "../../clients/typescript/protocol/index.ts";
 import type { ClientSession } from "../../clients/typescript/session/index.ts";
 import { deriveController } from "../../clients/typescript/transport/index.ts";
 import {
@@ -112,7 +112,7 @@ export class Acquisition {
   }
 
   /** Gives up the claim and the session. If the claim was granted, `jobReport` says why no command ran. */
-  async abandon(jobReport: JobReport, started?: Monitoring): Promise<void> {
+  async abandon(jobReport: OutcomeReport, started?: Monitoring): Promise<void> {
     const session = this.#session;
     const held = this.#held;
     if (session === undefined) return;
@@ -144,8 +144,9 @@ export class Acquisition {
   }
 
   /** A claim that was still waiting is already being withdrawn (`pending-claim.ts`). */
-  #freeInBackground(session: ClientSession, held: HeldClaim | undefined, jobReport?: JobReport): void {
-    if (held?.hold.policy.releasedBy === "caller") void session.releaseInTheEnd(held.hold.claimId, jobReport);
+  #freeInBackground(session: ClientSession, held: HeldClaim | undefined, jobReport?: OutcomeReport): void {
+    if (held?.hold.policy.releasedBy === "caller")
+      void session.releaseWithRetry(held.hold.claimId, jobReport);
     this.#parts.cleanup.add(session);
   }
 

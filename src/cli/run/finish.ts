@@ -5,7 +5,7 @@
 
 import { printable } from "../../base/printable.ts";
 import { shellQuote } from "../../base/shell-quote.ts";
-import { type JobReport, recordOnce } from "../../clients/typescript/protocol/index.ts";
+import { type OutcomeReport, recordOnce } from "../../clients/typescript/protocol/index.ts";
 import type { ClientSession } from "../../clients/typescript/session/index.ts";
 import { type HeldClaim, releaseMsMax } from "../claims.ts";
 import { exitCodes } from "../exit-codes.ts";
@@ -78,7 +78,7 @@ function factsOf({ plan, monitoring, child, cause, signals }: Ending): AttemptFa
   };
 }
 
-function reportOf(facts: AttemptFacts): JobReport {
+function reportOf(facts: AttemptFacts): OutcomeReport {
   const { outcome, cause } = outcomeOf(facts);
   return { outcome, cause, exitCode: facts.commandCode };
 }
@@ -105,7 +105,7 @@ async function endLostHold(
     if (!isOwnLease) await report();
     await acknowledgeAndClose(ending);
   } else if (hold.policy.releasedBy === "caller") {
-    void session.releaseInTheEnd(hold.claimId, monitoring.complete(reportOf(facts)));
+    void session.releaseWithRetry(hold.claimId, monitoring.complete(reportOf(facts)));
     ending.cleanup.add(session);
   } else if (hold.policy.releasedBy === "named-holder") {
     // The holder's other processes may still be renewing the session, and working under the hold.
@@ -152,7 +152,7 @@ async function endHold(ending: Ending, facts: AttemptFacts, wasHeld: boolean): P
 }
 
 /** A step that stays unreported is lost, so a monitored one retries while the hold is valid. */
-async function endStep(ending: Ending, report: JobReport): Promise<void> {
+async function endStep(ending: Ending, report: OutcomeReport): Promise<void> {
   const { client, monitoring, signals } = ending;
   if (signals.lastStopSignal() !== undefined) return monitoring.maybeSend(report, releaseMsMax);
   if (!monitoring.isMonitored)

@@ -3,9 +3,9 @@ import type { JobsView } from "../../api/types.ts";
 import { isUnsuccessful } from "../../base/job-outcomes.ts";
 import { type AttemptStart, type Hold, JobAttempt } from "../../clients/typescript/acquire/index.ts";
 import {
-  type JobReport,
   type OnceMarker,
-  type RequestLimits,
+  type OutcomeReport,
+  type ReportLimits,
   releaseWithReport,
   reportStep,
   startJobTimeoutMs,
@@ -88,13 +88,13 @@ export class Monitoring {
   }
 
   /** Adds what identifies the attempt. */
-  complete(report: JobReport): JobReport {
+  complete(report: OutcomeReport): OutcomeReport {
     const error = this.#parts.plan.keepsStderr ? this.error : undefined;
     return this.attempt.ownReport({ ...report, jobKey: this.#marker?.note }, error);
   }
 
   /** Sends the report once, in the release if the run owns the hold. */
-  send(report: JobReport, limits: RequestLimits): Promise<ApiResponse> {
+  send(report: OutcomeReport, limits: ReportLimits): Promise<ApiResponse> {
     const { claimId, policy } = this.#hold;
     const send = policy.report === "release" ? releaseWithReport : reportStep;
     return send(
@@ -106,7 +106,7 @@ export class Monitoring {
   }
 
   /** Like `send`, but only if the hold's policy calls for a report. Never rejects. */
-  async maybeSend(report: JobReport, timeoutMs: number): Promise<void> {
+  async maybeSend(report: OutcomeReport, timeoutMs: number): Promise<void> {
     if (this.#hold.policy.report !== "release") {
       if (!this.#isAnnounced) return;
       const isAnonymous = !this.attempt.hasId && !this.isMonitored && !isUnsuccessful(report.outcome);

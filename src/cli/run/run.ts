@@ -1,7 +1,7 @@
 /** One pass of `holdfast run` or `elect`: acquires the claim, supervises the command, and ends the hold. */
 
 import { errorMessageOf } from "../../base/error-message.ts";
-import type { JobReport } from "../../clients/typescript/protocol/index.ts";
+import type { OutcomeReport } from "../../clients/typescript/protocol/index.ts";
 import { CliError, exitCodes } from "../exit-codes.ts";
 import type { HttpClient } from "../http-client.ts";
 import { sessionLost } from "../sessions.ts";
@@ -29,7 +29,7 @@ const verifyIntervalMs = 5_000;
 const coveredPollIntervalMs = 1_000;
 
 /** Returns the report for a run that holds its lock, but fails before its command has started. */
-function reportBeforeStart(error: unknown, stopped: AbortSignal): JobReport {
+function reportBeforeStart(error: unknown, stopped: AbortSignal): OutcomeReport {
   if (stopped.aborted) return { outcome: "terminated", cause: "signal" };
   const { exitCode, code } =
     error instanceof CliError ? error.failure : { exitCode: undefined, code: undefined };

@@ -23,7 +23,7 @@ import { age, formatLeaseLoss } from "../messages.ts";
 import type { ForwardedSignal, RunSignals } from "../signals.ts";
 import { formatClockJump, isOverByJump, watchJumps } from "./clock-jumps.ts";
 import { clipGrace, killAtMs, maxHoldTimes, type RunPlan } from "./plan.ts";
-import type { Child, ChildEnd } from "./process/child.ts";
+import type { ChildEnd, RunningCommand } from "./process/child.ts";
 import { formatProcesses, namedProcesses, ProcessWarnings } from "./process/process-warnings.ts";
 import type { Termination } from "./process/watchdog.ts";
 import { type RunReport, remind } from "./report.ts";
@@ -41,7 +41,7 @@ export type EndCause =
 
 export interface Supervised {
   readonly host: ClientHost;
-  readonly group: Child;
+  readonly group: RunningCommand;
   readonly session: ClientSession;
   /** The hold that protects the command. */
   readonly hold: Hold;

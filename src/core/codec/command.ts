@@ -5,12 +5,12 @@
  * structures are not used, because they would make the decoder stateful.
  */
 
-import type { ScheduledStart } from "../locks/commands.ts";
 import {
   type Command,
   type KeyChange,
   type ResourceRequest,
   resourcesMax,
+  type ScheduledStart,
   type UnstampedCommand,
 } from "../locks/commands.ts";
 import { settingNames } from "../locks/settings.ts";
@@ -69,27 +69,27 @@ const resources: Shape<readonly ResourceRequest[]> = {
   },
 };
 
-const keyChangeKinds = ["same", "freed", "changed", "new"] as const satisfies readonly KeyChange["fate"][];
+const keyChangeKinds = ["same", "freed", "changed", "new"] as const satisfies readonly KeyChange["effect"][];
 /** Sentinel that encodes `leaseMs: "kept"`. It cannot collide with a real lease, which is at least 1 ms. */
 const leaseKept = 0;
 
 /** A lease and a value are encoded only for a `changed` or `new` key. */
 const key: Shape<KeyChange> = {
-  write({ name, seen, fate, value, leaseMs }, row) {
-    row.push(name, seen, keyChangeKinds.indexOf(fate));
-    if (fate === "changed" || fate === "new")
+  write({ name, seen, effect, value, leaseMs }, row) {
+    row.push(name, seen, keyChangeKinds.indexOf(effect));
+    if (effect === "changed" || effect === "new")
       row.push(leaseMs === "kept" ? leaseKept : (leaseMs ?? null), value.flat());
   },
   read(fields) {
     const keyName = name.read(fields, "name");
     const seen = fields.integer("seen");
-    const fate = keyChangeKinds[fields.integer("fate")];
-    if (fate === undefined) throw new DecodeError("unknown kind of key change");
-    if (fate === "same" || fate === "freed")
-      return { name: keyName, seen, fate, value: [], leaseMs: undefined };
-    const lease = maybe(fate === "new" ? atLeastOne : count).read(fields, "lease");
+    const effect = keyChangeKinds[fields.integer("effect")];
+    if (effect === undefined) throw new DecodeError("unknown kind of key change");
+    if (effect === "same" || effect === "freed")
+      return { name: keyName, seen, effect, value: [], leaseMs: undefined };
+    const lease = maybe(effect === "new" ? atLeastOne : count).read(fields, "lease");
     const value = metadata.read(fields, "value");
-    return { name: keyName, seen, fate, value, leaseMs: lease === leaseKept ? "kept" : lease };
+    return { name: keyName, seen, effect, value, leaseMs: lease === leaseKept ? "kept" : lease };
   },
 };
 

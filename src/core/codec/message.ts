@@ -12,7 +12,13 @@ import { Fields, Source } from "./fields.ts";
 import { array, flag, list, maybe, packRow, record, type Shape, type Shapes, text } from "./shape.ts";
 
 /** Any message that one member sends to another. */
-export type PeerMessage = Message | SnapshotTransfer | Tally | HealthReport | KeysMessage | ClockReading;
+export type PeerMessage =
+  | Message
+  | SnapshotTransfer
+  | TallyMessage
+  | HealthReport
+  | KeysMessage
+  | ClockReading;
 
 /**
  * Messages that a follower uses to fetch a snapshot file offered by the leader. `index` is the snapshot's
@@ -43,7 +49,7 @@ export interface SnapshotPart {
  * A hash of the effects that a range of entries had on the sender (`node/divergence-check.ts`). `index` is
  * the last entry in the range.
  */
-export interface Tally {
+export interface TallyMessage {
   readonly kind: "tally";
   readonly index: LogIndex;
   readonly hash: number;

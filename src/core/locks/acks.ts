@@ -7,7 +7,7 @@
  */
 import { present } from "../../base/assert.ts";
 import { ordinalOf, recordForgotten } from "./endings.ts";
-import type { Claim, LockState, ReadableState, Session } from "./records.ts";
+import type { Claim, MachineState, ReadableState, Session } from "./records.ts";
 import { acksVersion } from "./versions.ts";
 
 /** Returns the number with which the client may acknowledge this claim, if it may. */
@@ -19,7 +19,7 @@ export function ackOf({ version }: ReadableState, { id, session, state }: Claim)
  * Ignores the numbers of unknown and live claims. The most recently acknowledged claims stay for lookups: all
  * sessions together keep as many as one session may have remembered.
  */
-export function acknowledgeClaims(state: LockState, session: Session, acks: readonly number[]): void {
+export function acknowledgeClaims(state: MachineState, session: Session, acks: readonly number[]): void {
   const { acknowledged, table, barriers } = state;
   for (const ack of acks) {
     const id = `${session.ref}_${ack}`;

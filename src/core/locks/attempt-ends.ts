@@ -18,13 +18,13 @@ import { combineReport, reportAfter } from "./hold-reports.ts";
 import type { Attempt, HoldAttempts, Job } from "./job-records.ts";
 import { runOf, withRetriedRun, withRun } from "./job-runs.ts";
 import { withDone } from "./job-schedules.ts";
-import type { Claim, ClaimEndReason, LockState, Session } from "./records.ts";
+import type { Claim, ClaimEndReason, MachineState, Session } from "./records.ts";
 
 const lost: JobReport = { outcome: "lost" };
 
 /** Ends an open attempt. */
 export function endAttempt(
-  state: LockState,
+  state: MachineState,
   claimId: string,
   attempt: Attempt,
   given: JobReport,
@@ -43,7 +43,7 @@ export function endAttempt(
 
 /** A job can be removed or get a schedule while an attempt is running. */
 export function jobOfAttempt(
-  { jobs }: Pick<LockState, "jobs">,
+  { jobs }: Pick<MachineState, "jobs">,
   { jobName, occurrence }: Attempt,
 ): Job | undefined {
   const job = jobName === undefined ? undefined : jobs.get(jobName);
@@ -85,7 +85,7 @@ function isRetryOf(first: Attempt, second: Attempt): boolean {
 }
 
 /** Handles an attempt's record of its key. The key is done even if the attempt has already been lost. */
-export function recordAttemptKey(state: LockState, claim: Claim, attemptId: string): void {
+export function recordAttemptKey(state: MachineState, claim: Claim, attemptId: string): void {
   const attempt = attemptsOf(state, claim).find(({ id }) => id === attemptId);
   if (attempt === undefined || attempt.isRecorded) return;
   replaceAttempt(state, present(state.attempts.get(claim.id), "attempts of a hold"), {
@@ -98,7 +98,7 @@ export function recordAttemptKey(state: LockState, claim: Claim, attemptId: stri
 
 /** Handles the end of a hold. Returns the release's report, unless that has ended an attempt. */
 export function endAttemptsOf(
-  state: LockState,
+  state: MachineState,
   claim: Claim,
   reason: ClaimEndReason,
   given: JobReport | undefined,
@@ -121,19 +121,22 @@ export function endAttemptsOf(
 }
 
 /** Work that has released its hold early reports with a second release. */
-export function reportAfterRelease(state: LockState, { sessionId, claimId, report }: ReleaseCommand): void {
+export function reportAfterRelease(
+  state: MachineState,
+  { sessionId, claimId, report }: ReleaseCommand,
+): void {
   if (report !== undefined && state.attempts.get(claimId)?.sessionId === sessionId)
     endReleased(state, claimId, report);
 }
 
 /** Ends the attempt that has outlived a hold with this claim ID, if there is one. */
-export function endReleased(state: LockState, claimId: string, report = lost): void {
+export function endReleased(state: MachineState, claimId: string, report = lost): void {
   const hold = state.attempts.get(claimId);
   if (hold?.isReleased === true)
     for (const attempt of hold.attempts) endAttempt(state, claimId, attempt, report);
 }
 
-export function endAttemptsLeasedBy(state: LockState, { ref }: Session): void {
+export function endAttemptsLeasedBy(state: MachineState, { ref }: Session): void {
   const claimIds = state.attemptLeases.get(ref);
   if (claimIds === undefined) return;
   // The index has another order on a member that has loaded a snapshot.
@@ -143,7 +146,7 @@ export function endAttemptsLeasedBy(state: LockState, { ref }: Session): void {
 }
 
 /** An attempt without a lease may have been running until now. */
-function endUnreported(state: LockState, claimId: string, attempt: Attempt, report: JobReport): void {
+function endUnreported(state: MachineState, claimId: string, attempt: Attempt, report: JobReport): void {
   const lease = attempt.leaseRef === undefined ? undefined : state.sessionsByRef.get(attempt.leaseRef);
   const aliveRevision = Math.max(lease?.lastRenewal ?? state.revision, attempt.startedRevision);
   endAttempt(state, claimId, attempt, report, aliveRevision);

@@ -1,6 +1,6 @@
 /** Stores attempts within their limits, and keeps the index of their leases. */
 import type { Attempt, HoldAttempts } from "./job-records.ts";
-import type { Claim, LockState, ReadableState } from "./records.ts";
+import type { Claim, MachineState, ReadableState } from "./records.ts";
 
 export const attemptsPerHoldMax = 128;
 /** One token may use half. A job's first attempt under a hold is exempt, since the number of jobs is limited. */
@@ -17,7 +17,7 @@ export function attemptsOf({ attempts }: ReadableState, { id }: Claim): readonly
 }
 
 /** At a limit, forgets the hold's oldest ended attempt. Returns false if there is none. */
-export function maybeAddAttempt(state: LockState, claim: Claim, attempt: Attempt): boolean {
+export function maybeAddAttempt(state: MachineState, claim: Claim, attempt: Attempt): boolean {
   const { id: sessionId, realm } = claim.session;
   let known = attemptsOf(state, claim);
   const isExempt = attempt.jobName !== undefined && known.length === 0;
@@ -51,12 +51,12 @@ export function hasCapacity(
   return all < attemptsMax && own < attemptsMax / 2;
 }
 
-export function replaceAttempt(state: LockState, hold: HoldAttempts, attempt: Attempt): void {
+export function replaceAttempt(state: MachineState, hold: HoldAttempts, attempt: Attempt): void {
   const attempts = hold.attempts.map((other) => (other.id === attempt.id ? attempt : other));
   storeAttempts(state, { ...hold, attempts });
 }
 
-export function storeAttempts(state: LockState, hold: HoldAttempts): void {
+export function storeAttempts(state: MachineState, hold: HoldAttempts): void {
   const { attempts, attemptLeases } = state;
   unindexLeases(state, hold.claimId);
   attempts.set(hold.claimId, hold);
@@ -64,12 +64,12 @@ export function storeAttempts(state: LockState, hold: HoldAttempts): void {
     attemptLeases.set(ref, (attemptLeases.get(ref) ?? new Set<string>()).add(hold.claimId));
 }
 
-export function dropAttempts(state: LockState, claimId: string): void {
+export function dropAttempts(state: MachineState, claimId: string): void {
   unindexLeases(state, claimId);
   state.attempts.delete(claimId);
 }
 
-function unindexLeases({ attempts, attemptLeases }: LockState, claimId: string): void {
+function unindexLeases({ attempts, attemptLeases }: MachineState, claimId: string): void {
   for (const ref of leasesOf(attempts.get(claimId))) {
     const claimIds = attemptLeases.get(ref);
     claimIds?.delete(claimId);

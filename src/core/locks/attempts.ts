@@ -13,9 +13,9 @@ import { jobRecordFor } from "./jobs.ts";
 import { reserveNote } from "./lock-notes.ts";
 import { resolveResourceName } from "./names.ts";
 import type { Outcome } from "./outcomes.ts";
-import type { Claim, LockState } from "./records.ts";
+import type { Claim, MachineState } from "./records.ts";
 
-export function startAttempt(state: LockState, command: StartAttemptCommand): Outcome {
+export function startAttempt(state: MachineState, command: StartAttemptCommand): Outcome {
   const claim = ownLiveClaim(state, command);
   if ("kind" in claim) return claim;
   const { overdueAfterMs, schedule } = command;
@@ -38,7 +38,7 @@ export function startAttempt(state: LockState, command: StartAttemptCommand): Ou
 
 /** Without a name, the claim must be for just one lock. */
 function exclusiveLockOf(
-  state: LockState,
+  state: MachineState,
   { resources }: Claim,
   name: string | undefined,
 ): string | undefined {
@@ -50,7 +50,7 @@ function exclusiveLockOf(
 
 /** Creates or updates the job's record. Returns the reason if the attempt cannot count for it. */
 function declareJob(
-  state: LockState,
+  state: MachineState,
   claim: Claim,
   name: string,
   command: StartAttemptCommand & { readonly overdueAfterMs: number },
@@ -65,7 +65,7 @@ function declareJob(
 
 /** The lock's note remembers the keys too, so a job without a record still runs once per key. */
 function checkDue(
-  state: LockState,
+  state: MachineState,
   name: string,
   { sessionId, claimId, key: text = "" }: StartAttemptCommand,
   { wallMs, isRerun, noteBytesMax: bytesMax }: ScheduledStart,
@@ -77,7 +77,7 @@ function checkDue(
 
 /** Records the attempt's start, unless it is known. Returns the quota that prevents this, if any. */
 function open(
-  state: LockState,
+  state: MachineState,
   claim: Claim,
   start: Pick<StartAttemptCommand, "attemptId" | "isStep" | "key" | "leaseRef" | "schedule">,
   jobName: string | undefined,
@@ -103,7 +103,7 @@ function open(
   return maybeAddAttempt(state, claim, attempt) ? undefined : { kind: "attempts-full" };
 }
 
-export function reportJob(state: LockState, command: ReportJobCommand): Outcome {
+export function reportJob(state: MachineState, command: ReportJobCommand): Outcome {
   const claim = ownLiveClaim(state, command);
   if ("kind" in claim) return claim;
   if (claim.state !== "held") return { kind: "not-a-job", claim };

@@ -13,11 +13,11 @@ import type {
   BlockReason,
   Claim,
   ClaimedResource,
-  Lock,
-  LockState,
+  LiveLock,
+  LiveResource,
+  LiveSemaphore,
+  MachineState,
   ReadableState,
-  Resource,
-  Semaphore,
   Touched,
 } from "./records.ts";
 import { freeSlots } from "./slots.ts";
@@ -38,7 +38,7 @@ export const noBarriers: Barriers = new Set();
  * hold valid, or 0 if there is no hand-back period.
  */
 export function raiseBarrier(
-  state: LockState,
+  state: MachineState,
   claim: Claim,
   resources: readonly ClaimedResource[],
   { delayUntil, handBackUntil }: Pick<Barrier, "delayUntil" | "handBackUntil">,
@@ -63,7 +63,7 @@ export function raiseBarrier(
 }
 
 /** Adds a barrier to the state, as the newest one on each of its resources. */
-export function addBarrier(state: LockState, barrier: Barrier): void {
+export function addBarrier(state: MachineState, barrier: Barrier): void {
   const { fence, resources } = barrier;
   state.barriers.set(fence, barrier);
   addTokenUsage(state, barrier.realm, "claims", 1);
@@ -79,14 +79,14 @@ export function addBarrier(state: LockState, barrier: Barrier): void {
  * Returns a mutable barrier set for the resource. A resource that uses the shared empty set first gets its
  * own set.
  */
-function mutableBarriers(resource: Resource): Set<Barrier> {
+function mutableBarriers(resource: LiveResource): Set<Barrier> {
   if (resource.barriers === noBarriers) resource.barriers = new Set();
   resource.barriers.byEnd = undefined;
   return resource.barriers as Barriers & Set<Barrier>;
 }
 
 /** Removes an expired barrier. */
-export function lowerBarrier(state: LockState, barrier: Barrier, touched: Touched): void {
+export function lowerBarrier(state: MachineState, barrier: Barrier, touched: Touched): void {
   assert(barrierEnd(barrier) <= state.now, "a barrier must not be removed before it expires (I8)", {
     fence: barrier.fence,
   });
@@ -109,7 +109,7 @@ export function lowerBarrier(state: LockState, barrier: Barrier, touched: Touche
  * Ends a hold's hand-back period once its session has acknowledged that the hold ended. The lock-delay still
  * applies.
  */
-export function acknowledgeEnd(state: LockState, { grant }: Claim, touched: Touched): void {
+export function acknowledgeEnd(state: MachineState, { grant }: Claim, touched: Touched): void {
   const { fence } = present(grant, "grant of a held claim");
   const barrier = state.barriers.get(fence);
   if (barrier !== undefined) clearHandBack(state, barrier, touched);
@@ -122,7 +122,7 @@ export function findBarrier({ barriers }: ReadableState, name: string, fence: nu
 }
 
 /** Ends a barrier's hand-back period, but neither its lock-delay nor its minimum hold time. */
-export function clearHandBack(state: LockState, barrier: Barrier, touched: Touched): void {
+export function clearHandBack(state: MachineState, barrier: Barrier, touched: Touched): void {
   const { fence } = barrier;
   barrier.handBackUntil = 0;
   for (const { resource } of barrier.resources) resource.barriers.byEnd = undefined;
@@ -135,7 +135,7 @@ export function clearHandBack(state: LockState, barrier: Barrier, touched: Touch
  * holds all have the same mode, because an exclusive claim is granted only when there is no barrier, and an
  * exclusive hold's barrier blocks all grants.
  */
-export function barrierMode(lock: Lock): Lock["mode"] {
+export function barrierMode(lock: LiveLock): LiveLock["mode"] {
   for (const { resources } of lock.barriers) {
     for (const claimed of resources)
       if (claimed.resource === lock && claimed.mode !== "permits") return claimed.mode;
@@ -148,7 +148,7 @@ export function barrierMode(lock: Lock): Lock["mode"] {
  * enough barriers will have expired to free the lock or, for a semaphore, `permits` permits.
  */
 export function barrierBlock(
-  resource: Resource,
+  resource: LiveResource,
   permits: number,
 ): { readonly reason: BlockReason; readonly availableAt: number } {
   const { barriers } = resource;
@@ -171,7 +171,10 @@ export function barrierBlock(
  * Returns the ended hold that left the last-expiring barrier on this resource. Returns undefined if there is
  * no barrier or the claim has been forgotten.
  */
-export function lastHoldOf({ claims, remembered }: ReadableState, { barriers }: Resource): Claim | undefined {
+export function lastHoldOf(
+  { claims, remembered }: ReadableState,
+  { barriers }: LiveResource,
+): Claim | undefined {
   let last: Barrier | undefined;
   for (const barrier of barriers)
     if (last === undefined || barrierEnd(barrier) > barrierEnd(last)) last = barrier;
@@ -189,6 +192,6 @@ export function lastHoldOf({ claims, remembered }: ReadableState, { barriers }: 
 }
 
 /** Returns the number of free permits, which can be negative after the capacity was reduced. */
-export function freePermits({ capacity, held, cooling }: Semaphore): number {
+export function freePermits({ capacity, held, cooling }: LiveSemaphore): number {
   return capacity - held - cooling;
 }

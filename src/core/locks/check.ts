@@ -5,7 +5,7 @@
  */
 import type { ResourceRequest } from "./commands.ts";
 import { isLost } from "./endings.ts";
-import type { Claim, ClaimedResource, ReadableState, Resource } from "./records.ts";
+import type { Claim, ClaimedResource, LiveResource, ReadableState } from "./records.ts";
 
 /** The fields of a sequencer, which together identify one grant. */
 export interface GrantIdentity {
@@ -47,12 +47,12 @@ function matchesGrant(claim: Claim, { fence, name, mode }: GrantIdentity): boole
 /**
  * Returns true if the lock has a later grant that conflicts with this one. Semaphore permits never conflict.
  */
-function isSuperseded(resource: Resource, { mode, fence }: GrantIdentity): boolean {
+function isSuperseded(resource: LiveResource, { mode, fence }: GrantIdentity): boolean {
   if (resource.kind !== "lock" || mode === "permits") return false;
   return resource.exclusiveMark > fence || (mode === "exclusive" && resource.sharedMark > fence);
 }
 
-function newestFence({ holders }: Resource): number | undefined {
+function newestFence({ holders }: LiveResource): number | undefined {
   let newest: number | undefined;
   for (const { grant } of holders) {
     if (grant !== undefined && grant.fence > (newest ?? 0)) newest = grant.fence;

@@ -28,7 +28,7 @@ import {
   type ClaimedResource,
   createClaim,
   type Denial,
-  type LockState,
+  type MachineState,
   queueOrderOf,
   type ResourceDenial,
   type Session,
@@ -45,7 +45,7 @@ import { findSession } from "./sessions.ts";
 import { freeSlots } from "./slots.ts";
 import { deadlocksVersion } from "./versions.ts";
 
-export function acquire(state: LockState, command: AcquireCommand, touched: Touched): Outcome {
+export function acquire(state: MachineState, command: AcquireCommand, touched: Touched): Outcome {
   const outcome = acquireOrRetry(state, command, touched);
   // A retry marks the claim too, because the original may date from before an upgrade.
   if (command.isStandby === true && outcome.kind === "claim" && outcome.claim.state === "waiting")
@@ -53,7 +53,7 @@ export function acquire(state: LockState, command: AcquireCommand, touched: Touc
   return outcome;
 }
 
-function acquireOrRetry(state: LockState, command: AcquireCommand, touched: Touched): Outcome {
+function acquireOrRetry(state: MachineState, command: AcquireCommand, touched: Touched): Outcome {
   const session = findSession(state, command.sessionId);
   if ("kind" in session) return session;
   if (command.acks !== undefined) acknowledgeClaims(state, session, command.acks);
@@ -87,7 +87,7 @@ function unacknowledgedLoss({ unseenEnds }: Session, wanted: readonly ResourceRe
  * belongs to another session, or if it is this session's ref and `n` does not exceed the highest `n` among
  * the session's forgotten claims.
  */
-function claimIdConflict(state: LockState, session: Session, claimId: string): Outcome | undefined {
+function claimIdConflict(state: MachineState, session: Session, claimId: string): Outcome | undefined {
   const ordinal = ordinalOf(session.ref, claimId);
   if (ordinal !== undefined && ordinal <= session.forgottenUpTo)
     return { kind: "claim-conflict", forgotten: true };
@@ -101,7 +101,7 @@ function claimIdConflict(state: LockState, session: Session, claimId: string): O
  * Handles an acquire command with a known claim ID. A retry gets the same outcome as the original request;
  * any other request is a conflict.
  */
-function handleRetry(state: LockState, claim: Claim, command: AcquireCommand): Outcome {
+function handleRetry(state: MachineState, claim: Claim, command: AcquireCommand): Outcome {
   if (claim.session.id !== command.sessionId || !isSameRequest(claim, command))
     return { kind: "claim-conflict", forgotten: false };
   const { end } = claim;
@@ -155,14 +155,19 @@ function isSameResource(first: ResourceRequest, second: ResourceRequest | undefi
  * Checks the claim quotas. Barriers and unacknowledged ended claims count toward the quota, because they use
  * as much memory as a hold.
  */
-function quotaFor(state: LockState, session: Session): Outcome | undefined {
+function quotaFor(state: MachineState, session: Session): Outcome | undefined {
   const { claimsPerSession } = present(state.settings, "settings");
   if (session.claims.size + session.unseenEnds.length >= claimsPerSession)
     return { kind: "quota", limit: "claimsPerSession", max: claimsPerSession };
   return claimsQuota(state, 1) ?? tokenQuota(state, session.realm, "claims");
 }
 
-function acquireNew(state: LockState, session: Session, command: AcquireCommand, touched: Touched): Outcome {
+function acquireNew(
+  state: MachineState,
+  session: Session,
+  command: AcquireCommand,
+  touched: Touched,
+): Outcome {
   const { waitersPerName, waitMsMax } = present(state.settings, "settings");
   const resources: ClaimedResource[] = [];
   for (const request of command.resources) {
@@ -251,7 +256,7 @@ function isSamePart(claimed: ClaimedResource, other: ClaimedResource | undefined
  * each queue, so that the newer claim can be inserted before it.
  */
 function supersede(
-  state: LockState,
+  state: MachineState,
   older: Claim,
   newer: Claim,
   touched: Touched,
@@ -268,7 +273,7 @@ function supersede(
 }
 
 /** Returns true if `beside` is absent or identifies one of this session's holds. */
-function isBesideHold(state: LockState, session: Session, { beside }: AcquireCommand): boolean {
+function isBesideHold(state: MachineState, session: Session, { beside }: AcquireCommand): boolean {
   if (beside === undefined) return true;
   const hold = state.table.claim(beside);
   return hold?.state === "held" && hold.session === session;
@@ -278,7 +283,7 @@ function isBesideHold(state: LockState, session: Session, { beside }: AcquireCom
  * Resolves a request to its resource and the claim's share of that resource, or returns a denial. Creates the
  * resource if it does not exist.
  */
-function resolveRequest(state: LockState, request: ResourceRequest): ClaimedResource | ResourceDenial {
+function resolveRequest(state: MachineState, request: ResourceRequest): ClaimedResource | ResourceDenial {
   const { name } = request;
   endDueIn(state, state.table.resource(name));
   const known = state.table.resource(name);
@@ -307,7 +312,7 @@ function lostOutcome(claim: Claim): Outcome {
  * a delayed retry cannot release a newer hold (etcd #22082). An unknown ID is recorded as cancelled, so that
  * an in-flight acquire request with that ID cannot be granted later.
  */
-export function release(state: LockState, command: ReleaseCommand, touched: Touched): Outcome {
+export function release(state: MachineState, command: ReleaseCommand, touched: Touched): Outcome {
   const session = findSession(state, command.sessionId);
   if ("kind" in session && session.kind === "session-unknown") return session;
   const claim = state.table.claim(command.claimId);
@@ -327,7 +332,7 @@ export function release(state: LockState, command: ReleaseCommand, touched: Touc
 
 /** Returns the session's live claim, or the outcome that rejects the command. */
 export function ownLiveClaim(
-  state: LockState,
+  state: MachineState,
   { sessionId, claimId }: Pick<ShrinkCommand, "sessionId" | "claimId">,
 ): Claim | Outcome {
   const session = findSession(state, sessionId);
@@ -340,7 +345,7 @@ export function ownLiveClaim(
 }
 
 /** Reduces a hold to `permits` permits and releases the rest. Idempotent (Guarantees §5). */
-export function shrink(state: LockState, command: ShrinkCommand, touched: Touched): Outcome {
+export function shrink(state: MachineState, command: ShrinkCommand, touched: Touched): Outcome {
   const claim = ownLiveClaim(state, command);
   if ("kind" in claim) return claim;
   const [claimed] = claim.resources;
@@ -367,7 +372,7 @@ export function shrink(state: LockState, command: ShrinkCommand, touched: Touche
  * Denies an acquire command and remembers the claim, so that a delayed duplicate cannot be granted later
  * (Guarantees §3).
  */
-function deny(state: LockState, session: Session, command: AcquireCommand, denial: Denial): Outcome {
+function deny(state: MachineState, session: Session, command: AcquireCommand, denial: Denial): Outcome {
   recordEnded(state, session, command.claimId, { command, denial });
   return present(denialOutcome(state, denial), "blocking claim");
 }
@@ -376,7 +381,7 @@ function deny(state: LockState, session: Session, command: AcquireCommand, denia
  * Converts a denial to an outcome. Returns undefined if the denial refers to a claim that is no longer held
  * or waiting.
  */
-function denialOutcome(state: LockState, denial: Denial): Outcome | undefined {
+function denialOutcome(state: MachineState, denial: Denial): Outcome | undefined {
   if (denial.kind !== "already-held" && denial.kind !== "already-waiting") return denial;
   const claim = state.table.claim(denial.claimId);
   const isCurrent = claim?.state === (denial.kind === "already-held" ? "held" : "waiting");
@@ -388,7 +393,7 @@ function denialOutcome(state: LockState, denial: Denial): Outcome | undefined {
  * acquire command arrived.
  */
 function recordEnded(
-  state: LockState,
+  state: MachineState,
   session: Session,
   id: string,
   denied?: { readonly command: AcquireCommand; readonly denial: Denial },
@@ -411,7 +416,7 @@ function recordEnded(
  * `waiting` otherwise.
  */
 export function newClaim(
-  { revision, now }: LockState,
+  { revision, now }: MachineState,
   session: Session,
   fields: Pick<Claim, "id" | "requested" | "terms"> & Partial<Pick<Claim, "resources" | "end">>,
 ): Claim {
@@ -441,7 +446,7 @@ export function newClaim(
  * Cancels a claim whose client has disconnected. Proposed by the leader. Does nothing if the claim has
  * changed since the command was proposed.
  */
-export function cancel(state: LockState, command: CancelCommand, touched: Touched): Outcome {
+export function cancel(state: MachineState, command: CancelCommand, touched: Touched): Outcome {
   const claim = state.table.claim(command.claimId);
   const isUnchanged =
     command.fence === undefined

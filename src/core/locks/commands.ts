@@ -492,7 +492,7 @@ export interface KeyChange {
    * `new`: a new hold with a new fencing token, replacing any existing hold. `changed`: the same hold with a
    * different value or lease.
    */
-  readonly fate: "same" | "freed" | "changed" | "new";
+  readonly effect: "same" | "freed" | "changed" | "new";
   /** The key's new value. Empty if the key is unchanged (`same`) or deleted (`freed`). */
   readonly value: Metadata;
   /**

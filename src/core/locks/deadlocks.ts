@@ -13,10 +13,10 @@ import {
   type Claim,
   type ClaimedResource,
   type ClaimRejection,
-  type LockState,
+  type LiveResource,
+  type MachineState,
   type Owner,
   ownDeadline,
-  type Resource,
 } from "./records.ts";
 import { blockerOf, claimedPartOf, isExclusive, isJoined } from "./resources.ts";
 
@@ -35,7 +35,7 @@ const cycleMax = 16;
  * claim that the new claim would supersede. `blockedBy` lists the cycle: each claim holds what the previous
  * one is waiting for. The last claim in the list is held by the new claim's owner.
  */
-export function deadlockOf(state: LockState, claim: Claim, rival?: Claim): ClaimRejection | undefined {
+export function deadlockOf(state: MachineState, claim: Claim, rival?: Claim): ClaimRejection | undefined {
   if (!isOwnerWaitedFor(claim)) return undefined;
   const search = new DeadlockSearch(state, claim, rival);
   const resources = search.reach();
@@ -83,7 +83,7 @@ interface WaitEdge {
 }
 
 class DeadlockSearch {
-  readonly #state: LockState;
+  readonly #state: MachineState;
   readonly #claim: Claim;
   readonly #rival: Claim | undefined;
   /** Waiting claims not yet shown to be grantable. */
@@ -92,7 +92,7 @@ class DeadlockSearch {
    * Grantable claims that belong to named holders. Once granted, such a claim stays held as long as any other
    * process of the named holder is waiting.
    */
-  readonly #grantedToNamed = new Map<Resource, Claim[]>();
+  readonly #grantedToNamed = new Map<LiveResource, Claim[]>();
   /** The waiting claims of each owner visited so far. */
   readonly #waits = new Map<Owner, readonly Claim[]>();
   /** For each owner's list of waiting claims, the length of the prefix that is known to be grantable. */
@@ -101,7 +101,7 @@ class DeadlockSearch {
   #isOwnKept = true;
   #visitsLeft: number;
 
-  constructor(state: LockState, claim: Claim, rival: Claim | undefined) {
+  constructor(state: MachineState, claim: Claim, rival: Claim | undefined) {
     this.#state = state;
     this.#claim = claim;
     this.#rival = rival;
@@ -112,7 +112,7 @@ class DeadlockSearch {
    * Returns all resources that the claim would wait for, directly or transitively. Returns undefined if the
    * claim's owner holds none of them, in which case there is no cycle.
    */
-  reach(): ReadonlySet<Resource> | undefined {
+  reach(): ReadonlySet<LiveResource> | undefined {
     const reached = new Set(this.#claim.resources.map(({ resource }) => resource));
     /**
      * Waiters whose resources have already been added to `reached`. Needed because a multi-resource claim
@@ -182,7 +182,7 @@ class DeadlockSearch {
    * Returns true if the new claim remains after the wait-for graph is fully reduced. Each reduction step
    * treats the claims removed so far as granted, and removes the claims that then become grantable.
    */
-  isStuck(resources: ReadonlySet<Resource>, isOwnKept: boolean): boolean {
+  isStuck(resources: ReadonlySet<LiveResource>, isOwnKept: boolean): boolean {
     this.#isOwnKept = isOwnKept;
     this.#stuck.clear();
     this.#grantedToNamed.clear();
@@ -199,7 +199,7 @@ class DeadlockSearch {
     return true;
   }
 
-  #removeGrantable(resource: Resource, grantableCounts: Map<Claim, number>): void {
+  #removeGrantable(resource: LiveResource, grantableCounts: Map<Claim, number>): void {
     let kept = this.#stuckHoldsOf(resource);
     let isAnyoneAhead = false;
     let isExclusiveAhead = false;
@@ -240,7 +240,7 @@ class DeadlockSearch {
   }
 
   /** Yields the queue as it would be with the new claim in it. */
-  *#queueOf(resource: Resource): Generator<Claim, void, undefined> {
+  *#queueOf(resource: LiveResource): Generator<Claim, void, undefined> {
     let isMissing = claimedPartOf(this.#claim, resource) !== undefined;
     for (const waiting of resource.queue) {
       if (--this.#visitsLeft < 0) return;
@@ -253,7 +253,7 @@ class DeadlockSearch {
     if (isMissing) yield this.#claim;
   }
 
-  #stuckHoldsOf(resource: Resource): StuckHolds {
+  #stuckHoldsOf(resource: LiveResource): StuckHolds {
     const holds: Claim[] = [];
     let permits = 0;
     let isExclusive = false;

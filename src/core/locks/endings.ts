@@ -27,7 +27,7 @@ import {
   type Denial,
   type Forgotten,
   isKey,
-  type LockState,
+  type MachineState,
   ownDeadline,
   type Session,
   type SessionEndReason,
@@ -76,7 +76,7 @@ export function minHoldEnd({ grant, terms: { minHoldMs } }: Claim): number {
   return grant === undefined || minHoldMs === undefined ? 0 : grant.at + minHoldMs;
 }
 
-export function lockDelayOf({ settings }: LockState, { session, terms }: Claim): number {
+export function lockDelayOf({ settings }: MachineState, { session, terms }: Claim): number {
   return terms.lockDelayMs ?? session.lockDelayMs ?? present(settings, "settings").lockDelayMs;
 }
 
@@ -84,14 +84,14 @@ export function lockDelayOf({ settings }: LockState, { session, terms }: Claim):
  * Ends a claim if its own deadline or its session's deadline has passed. The earlier of the two deadlines
  * applies.
  */
-export function endClaimIfDue(state: LockState, claim: Claim, touched: Touched): void {
+export function endClaimIfDue(state: MachineState, claim: Claim, touched: Touched): void {
   const { session } = claim;
   const deadline = ownDeadline(claim);
   if (claim.state !== "ended" && session.expiresAt <= deadline) endSessionIfDue(state, session, touched);
   if (claim.state !== "ended" && deadline <= state.now) endByOwnDeadline(state, claim, deadline, touched);
 }
 
-function endByOwnDeadline(state: LockState, claim: Claim, at: number, touched: Touched): void {
+function endByOwnDeadline(state: MachineState, claim: Claim, at: number, touched: Touched): void {
   if (claim.state === "held") {
     const reason = isKey(claim) ? "lease-over" : claim.revocation?.until === at ? "revoked" : "max-hold";
     return endClaim(state, claim, { reason, at }, touched);
@@ -103,7 +103,7 @@ function endByOwnDeadline(state: LockState, claim: Claim, at: number, touched: T
  * For a live session, ends each claim whose own deadline is at or before `until`. `until` must not be in the
  * future.
  */
-export function endDueClaimsOf(state: LockState, session: Session, until: number, touched: Touched): void {
+export function endDueClaimsOf(state: MachineState, session: Session, until: number, touched: Touched): void {
   if (!state.deadlines.isBehind(state.now)) return;
   for (const claim of session.claims.busy()) {
     const deadline = ownDeadline(claim);
@@ -119,7 +119,7 @@ export function endDueClaimsOf(state: LockState, session: Session, until: number
  * period covers only the old lease. The expiry is recorded at the deadline, no matter how late this function
  * runs.
  */
-export function endSessionIfDue(state: LockState, session: Session, touched: Touched): void {
+export function endSessionIfDue(state: MachineState, session: Session, touched: Touched): void {
   if (session.expiresAt > state.now) return;
   const { electionTimeoutMaxMs } = present(state.settings, "settings");
   assert(session.end === undefined, "a session must end only once");
@@ -141,7 +141,7 @@ export function endSessionIfDue(state: LockState, session: Session, touched: Tou
  * Returns true for the session of a named holder, which is shared by every client that passes the same name
  * (Guarantees §9).
  */
-export function isNamedHolderSession({ version }: LockState, sessionId: string): boolean {
+export function isNamedHolderSession({ version }: MachineState, sessionId: string): boolean {
   return version >= namesVersion && /^as\.([0-9a-f]{40}|[A-Za-z0-9+/]{43}=)$/.test(sessionId);
 }
 
@@ -152,7 +152,7 @@ export function isNamedHolderSession({ version }: LockState, sessionId: string):
  * Claims that were due earlier end at their own deadline.
  */
 export function endSession(
-  state: LockState,
+  state: MachineState,
   session: Session,
   details: { readonly reason: SessionEndReason; readonly at: number; readonly note: string },
   touched: Touched,
@@ -185,7 +185,7 @@ export function endSession(
 }
 
 /** Adds `delta` to the number of live sessions with this TTL. */
-export function countTtl({ ttlCounts }: LockState, ttlMs: number, delta: number): void {
+export function countTtl({ ttlCounts }: MachineState, ttlMs: number, delta: number): void {
   const count = (ttlCounts.get(ttlMs) ?? 0) + delta;
   assert(count >= 0, "the session count for a TTL must not be negative", { ttlMs });
   if (count === 0) ttlCounts.delete(ttlMs);
@@ -197,7 +197,7 @@ export function countTtl({ ttlCounts }: LockState, ttlMs: number, delta: number)
  * a deadline ended the claim, `at` is that deadline.
  */
 export function endClaim(
-  state: LockState,
+  state: MachineState,
   claim: Claim,
   details: {
     readonly reason: ClaimEndReason;
@@ -280,7 +280,7 @@ export function endClaim(
 // ---- remembered claims ------------------------------------------------------------------------------------
 
 /** Remembers an ended claim by its ID, and forgets the oldest ended claims if a limit is exceeded. */
-export function rememberEnded(state: LockState, claim: Claim): void {
+export function rememberEnded(state: MachineState, claim: Claim): void {
   const { rememberedClaims, rememberedClaimsPerSession } = present(state.settings, "settings");
   const { session } = claim;
   claim.revocation = undefined;
@@ -296,7 +296,7 @@ export function rememberEnded(state: LockState, claim: Claim): void {
  * Evicts up to `count` of the oldest ended claims, stopping once only `max` remain. Applies to `onlySession`
  * if given, and otherwise to all sessions.
  */
-export function forgetBeyond(state: LockState, max: number, count: number, onlySession?: Session): void {
+export function forgetBeyond(state: MachineState, max: number, count: number, onlySession?: Session): void {
   for (let i = 0; i < count; i++) {
     const forgotten = state.table.forgetOldest(max, onlySession);
     if (forgotten === undefined) return;
@@ -305,7 +305,7 @@ export function forgetBeyond(state: LockState, max: number, count: number, onlyS
 }
 
 /** For IDs of the form `<ref>_<n>`, records the highest forgotten n, so that the ID cannot be reused. */
-export function recordForgotten(state: LockState, { session, id, revision }: Forgotten): void {
+export function recordForgotten(state: MachineState, { session, id, revision }: Forgotten): void {
   state.acknowledged.delete(id);
   session.forgottenRevision = Math.max(session.forgottenRevision, revision);
   const number = ordinalOf(session.ref, id);

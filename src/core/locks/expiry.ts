@@ -16,22 +16,22 @@ import type { DeadlineMark } from "./deadlines.ts";
 import { endClaimIfDue, endDueClaimsOf, endSessionIfDue } from "./endings.ts";
 import { grantAvailable } from "./grants.ts";
 import type { Outcome } from "./outcomes.ts";
-import { keysSessionId, type LockState, ownDeadline, type Resource, type Touched } from "./records.ts";
+import { keysSessionId, type LiveResource, type MachineState, ownDeadline, type Touched } from "./records.ts";
 
 /** Handles expired deadlines in order until the work budget is spent. */
-export function sweep(state: LockState): void {
+export function sweep(state: MachineState): void {
   for (;;) {
     const mark = state.deadlines.first();
     if (mark === undefined || mark.at > state.now || state.budgetLeft <= 0) return;
     if (!validateFirstMark(state, mark)) continue;
     state.deadlines.takeFirst();
-    const touched = new Set<Resource>();
+    const touched = new Set<LiveResource>();
     endMarked(state, mark, touched);
     grantAvailable(state, touched);
   }
 }
 
-function endMarked(state: LockState, { kind, id }: DeadlineMark, touched: Touched): void {
+function endMarked(state: MachineState, { kind, id }: DeadlineMark, touched: Touched): void {
   if (kind === "session") endSessionIfDue(state, present(state.sessions.get(id), "due session"), touched);
   else if (kind === "barrier")
     lowerBarrier(state, present(state.barriers.get(Number(id)), "due barrier"), touched);
@@ -39,7 +39,7 @@ function endMarked(state: LockState, { kind, id }: DeadlineMark, touched: Touche
 }
 
 /** Handles all expired deadlines, ignoring the work budget. */
-export function sweepAll(state: LockState): void {
+export function sweepAll(state: MachineState): void {
   // Set the budget even if nothing is due. It is stored in snapshots, so it must be the same on all members.
   state.budgetLeft = Number.MAX_SAFE_INTEGER;
   sweep(state);
@@ -49,7 +49,7 @@ export function sweepAll(state: LockState): void {
  * Runs a quota check. On failure, expires everything that is due and checks again. Objects past their
  * deadline therefore do not count toward the limit.
  */
-export function quotaAfterSweep(state: LockState, quota: () => Outcome | undefined): Outcome | undefined {
+export function quotaAfterSweep(state: MachineState, quota: () => Outcome | undefined): Outcome | undefined {
   if (quota() === undefined) return undefined;
   sweepAll(state);
   return quota();
@@ -61,7 +61,7 @@ export function quotaAfterSweep(state: LockState, quota: () => Outcome | undefin
  * Handles the expired deadlines of the command's session, claim or resource. `acquire` and `change-keys` call
  * `endDueIn` themselves, because they may be rejected before reading their resources.
  */
-export function endDueBefore(state: LockState, command: Command, touched: Touched): void {
+export function endDueBefore(state: MachineState, command: Command, touched: Touched): void {
   if (!state.deadlines.isBehind(state.now)) return;
   switch (command.kind) {
     case "open-session":
@@ -93,7 +93,7 @@ export function endDueBefore(state: LockState, command: Command, touched: Touche
 /**
  * Ends the session if its deadline has passed. Otherwise, ends any of its claims whose deadlines have passed.
  */
-export function endDueOf(state: LockState, sessionId: string, touched: Touched): void {
+export function endDueOf(state: MachineState, sessionId: string, touched: Touched): void {
   const session = state.sessions.get(sessionId);
   if (session === undefined) return;
   endSessionIfDue(state, session, touched);
@@ -104,17 +104,17 @@ export function endDueOf(state: LockState, sessionId: string, touched: Touched):
  * Like `endDueOf`, but also handles expired deadlines on the resources that the session has claimed. As a
  * result, some of the session's claims may be granted.
  */
-export function endDueAround(state: LockState, sessionId: string | undefined, touched: Touched): void {
+export function endDueAround(state: MachineState, sessionId: string | undefined, touched: Touched): void {
   if (sessionId === undefined || sessionId === keysSessionId) return;
   endDueOf(state, sessionId, touched);
-  const known = new Set<Resource>();
+  const known = new Set<LiveResource>();
   for (const claim of state.sessions.get(sessionId)?.claims.busy() ?? [])
     for (const { resource } of claim.resources)
       if (known.size < known.add(resource).size) endDueIn(state, resource);
 }
 
 /** Handles a resource's expired deadlines, then grants whatever became available. */
-export function endDueIn(state: LockState, resource: Resource | undefined): void {
+export function endDueIn(state: MachineState, resource: LiveResource | undefined): void {
   if (resource === undefined || !state.deadlines.isBehind(state.now)) return;
   const touched = new Set([resource]);
   // Also visit the other resources of any multi-resource claim in the queue, because handling their deadlines
@@ -145,7 +145,7 @@ export function endDueIn(state: LockState, resource: Resource | undefined): void
  * Returns the current deadline of the mark's session, claim or barrier. Returns undefined if that object no
  * longer exists.
  */
-function deadlineOf(state: LockState, { kind, id }: DeadlineMark): number | undefined {
+function deadlineOf(state: MachineState, { kind, id }: DeadlineMark): number | undefined {
   if (kind === "session") return state.sessions.get(id)?.expiresAt;
   if (kind === "barrier") {
     const barrier = state.barriers.get(Number(id));
@@ -159,7 +159,7 @@ function deadlineOf(state: LockState, { kind, id }: DeadlineMark): number | unde
  * Returns true if the first mark in the heap still matches its record's deadline. Otherwise removes the stale
  * mark and, for a session, adds a new one at the current deadline.
  */
-function validateFirstMark(state: LockState, first: DeadlineMark): boolean {
+function validateFirstMark(state: MachineState, first: DeadlineMark): boolean {
   const at = deadlineOf(state, first);
   if (at === first.at) return true;
   state.deadlines.takeFirst();
@@ -171,7 +171,7 @@ function validateFirstMark(state: LockState, first: DeadlineMark): boolean {
  * Removes stale marks once they far outnumber the live objects. For example, granting a claim leaves a stale
  * mark for its wait deadline.
  */
-export function dropStaleMarks(state: LockState): void {
+export function dropStaleMarks(state: MachineState): void {
   const live = state.sessions.size + state.waitingCount + state.heldCount + state.barriers.size;
   if (state.deadlines.size <= 1024 + 2 * live) return;
   const seen = new Set<string>();
@@ -183,7 +183,7 @@ export function dropStaleMarks(state: LockState): void {
 }
 
 /** Returns the cluster time of the next deadline, or undefined if there is none. */
-export function nextDeadline(state: LockState): number | undefined {
+export function nextDeadline(state: MachineState): number | undefined {
   for (;;) {
     const mark = state.deadlines.first();
     if (mark === undefined || validateFirstMark(state, mark)) return mark?.at;

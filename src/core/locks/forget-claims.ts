@@ -7,12 +7,12 @@ import { present } from "../../base/assert.ts";
 import type { ForgetClaimsCommand } from "./commands.ts";
 import { forgetBeyond, recordForgotten } from "./endings.ts";
 import type { Outcome } from "./outcomes.ts";
-import type { LockState, ReadableState } from "./records.ts";
+import type { MachineState, ReadableState } from "./records.ts";
 
 /** The most claims that each of the two steps forgets. The second also skips up to one row per barrier. */
 const batchMax = 2_000;
 
-export function forgetClaims(state: LockState, { count }: ForgetClaimsCommand): Outcome {
+export function forgetClaims(state: MachineState, { count }: ForgetClaimsCommand): Outcome {
   forgetBeyond(state, present(state.settings, "settings").rememberedClaims, batchMax);
   for (const id of oldestForgettable(state, Math.min(count, batchMax))) {
     const forgotten = state.table.forget(id);

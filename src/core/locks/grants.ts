@@ -13,10 +13,10 @@ import { servedBy } from "./owners.ts";
 import {
   type Claim,
   type ClaimedResource,
-  type LockState,
+  type LiveResource,
+  type MachineState,
   ownDeadline,
   queueOrderOf,
-  type Resource,
   type Touched,
 } from "./records.ts";
 import { dropIfIdle, isGrantable, joinHolders, joinQueue, leaveQueue } from "./resources.ts";
@@ -24,7 +24,11 @@ import { assignSlots } from "./slots.ts";
 import { allQueuesVersion } from "./versions.ts";
 
 /** Adds a new claim to the queue of each of its resources, at the tail or before the given claims. */
-export function enqueue(state: LockState, claim: Claim, before: readonly (Claim | undefined)[] = []): void {
+export function enqueue(
+  state: MachineState,
+  claim: Claim,
+  before: readonly (Claim | undefined)[] = [],
+): void {
   const isNew = claim.state === "waiting" && state.table.add(claim);
   assert(isNew, "a new claim must be waiting and have a unique ID", { claim: claim.id });
   indexClaim(state, claim);
@@ -39,7 +43,7 @@ export function enqueue(state: LockState, claim: Claim, before: readonly (Claim 
 }
 
 /** Grants the claim if every queue, holder and barrier allows it. */
-export function maybeGrant(state: LockState, claim: Claim): boolean {
+export function maybeGrant(state: MachineState, claim: Claim): boolean {
   if (claim.state !== "waiting" || !isGrantable(claim)) return false;
   assert(claim.session.end === undefined, "cannot grant to an ended session (I5)", { claim: claim.id });
   assert(claim.session.expiresAt > state.now, "cannot grant to a session that is due to expire (I5)", {
@@ -77,7 +81,7 @@ export function maybeGrant(state: LockState, claim: Claim): boolean {
  * Ends a named holder's waiting claims that the new hold already satisfies. Their clients use the new hold
  * instead. Returns true if any claim ended: other waiters may then be grantable.
  */
-export function endServed(state: LockState, hold: Claim, touched: Touched): boolean {
+export function endServed(state: MachineState, hold: Claim, touched: Touched): boolean {
   if (!hold.session.isOneHolder) return false;
   const denial = { kind: "already-held", claimId: hold.id } as const;
   const served = servedBy(hold);
@@ -113,7 +117,7 @@ function assertNoConflict(claimed: ClaimedResource): void {
  * Grants the touched resources to their waiters, oldest first. Ends expired waiters beforehand and drops idle
  * resources afterwards.
  */
-export function grantAvailable(state: LockState, touched: Touched): void {
+export function grantAvailable(state: MachineState, touched: Touched): void {
   do endDueCandidates(state, touched);
   while (hasWaiters(touched) && !grantUntilDue(state, touched));
   pruneAwake(state);
@@ -130,13 +134,13 @@ function hasWaiters(touched: Touched): boolean {
  * another round. That happens if the next claim (a multi-resource claim or one behind it) has expired, or if
  * a grant has ended a named holder's other waiting claims.
  */
-function grantUntilDue(state: LockState, touched: Touched): boolean {
+function grantUntilDue(state: MachineState, touched: Touched): boolean {
   const isBehind = state.deadlines.isBehind(state.now);
   let isAnyDue = false;
   // A grant only reduces what is available, so one pass over each queue is enough.
-  const queues = new Map<Resource, Iterator<Claim>>();
+  const queues = new Map<LiveResource, Iterator<Claim>>();
   const next = new Heap<Claim>((a, b) => queueOrderOf(a) - queueOrderOf(b));
-  const addNextOf = (resource: Resource): void => {
+  const addNextOf = (resource: LiveResource): void => {
     if (resource.queue.size === 0) return;
     const queue = queues.get(resource) ?? waitersIn(state, resource)[Symbol.iterator]();
     queues.set(resource, queue);
@@ -172,7 +176,7 @@ function grantUntilDue(state: LockState, touched: Touched): boolean {
 }
 
 /** Repeatedly ends claims that would be grantable but have expired, until none remain. */
-function endDueCandidates(state: LockState, touched: Touched): void {
+function endDueCandidates(state: MachineState, touched: Touched): void {
   if (!state.deadlines.isBehind(state.now)) return;
   // Ending a claim may free a resource that was already scanned, so repeat until nothing changes.
   let changes: number;

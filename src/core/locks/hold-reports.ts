@@ -7,7 +7,7 @@ import { attemptsOf } from "./attempt-store.ts";
 import type { JobReport } from "./commands.ts";
 import type { Attempt, Job, JobRun } from "./job-records.ts";
 import { runOf, withRun } from "./job-runs.ts";
-import type { Claim, ClaimEndReason, LockState } from "./records.ts";
+import type { Claim, ClaimEndReason, MachineState } from "./records.ts";
 import { attemptsVersion } from "./versions.ts";
 
 /** A plain release has no outcome. */
@@ -28,7 +28,7 @@ export function jobNameOf({ requested }: Claim): string | undefined {
 }
 
 /** Handles a report without an attempt ID. A retry of the report is not counted again. */
-export function recordStep(state: LockState, claim: Claim, report: JobReport): void {
+export function recordStep(state: MachineState, claim: Claim, report: JobReport): void {
   const job = jobOf(state, claim);
   if (job?.running?.claimId === claim.id) {
     const run = undeclaredRun(state, claim, report, { startedWallMs: job.running.wallMs, isManual: false });
@@ -39,7 +39,7 @@ export function recordStep(state: LockState, claim: Claim, report: JobReport): v
 
 /** Handles the end of a hold, and returns the report for its history record. */
 export function recordHoldEnd(
-  state: LockState,
+  state: MachineState,
   claim: Claim,
   reason: ClaimEndReason,
   given: JobReport | undefined,
@@ -67,13 +67,18 @@ function lastReportOf(
     : report;
 }
 
-function jobOf({ jobs }: LockState, claim: Claim): Job | undefined {
+function jobOf({ jobs }: MachineState, claim: Claim): Job | undefined {
   const name = jobNameOf(claim);
   return name === undefined ? undefined : jobs.get(name);
 }
 
 /** For a job without a schedule, counts a hold's first report, or a failure that follows a success. */
-export function countManualRun(state: LockState, claim: Claim, report: JobReport, attempt?: Attempt): void {
+export function countManualRun(
+  state: MachineState,
+  claim: Claim,
+  report: JobReport,
+  attempt?: Attempt,
+): void {
   const job = jobOf(state, claim);
   if (job === undefined || job.schedule !== undefined) return;
   // Beside the job's own attempt, other work is not a rerun.
@@ -89,7 +94,7 @@ export function countManualRun(state: LockState, claim: Claim, report: JobReport
 }
 
 function undeclaredRun(
-  { version, wallMs }: LockState,
+  { version, wallMs }: MachineState,
   { session }: Claim,
   report: JobReport,
   run: {
@@ -105,7 +110,7 @@ function undeclaredRun(
 
 /** A later step hides no failure, and a skip hides nothing. */
 export function combineReport(
-  { reports }: LockState,
+  { reports }: MachineState,
   claimId: string,
   { error: _error, ...report }: JobReport,
 ): void {

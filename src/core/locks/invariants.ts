@@ -15,12 +15,12 @@ import { checkTokenUsage } from "./quotas.ts";
 import {
   type Barrier,
   type Claim,
-  type Lock,
-  type LockState,
+  type LiveLock,
+  type LiveResource,
+  type LiveSemaphore,
+  type MachineState,
   ownDeadline,
   queueOrderOf,
-  type Resource,
-  type Semaphore,
   type Session,
 } from "./records.ts";
 import { claimedPartOf, isClear, isGrantable } from "./resources.ts";
@@ -28,7 +28,7 @@ import { slotsOf } from "./slots.ts";
 import { allQueuesVersion } from "./versions.ts";
 
 /** Throws InvariantError if the state violates an invariant. Takes time linear in the size of the state. */
-export function checkLockState(state: LockState): void {
+export function checkLockState(state: MachineState): void {
   checkClaims(state);
   let semaphores = 0;
   let set = 0;
@@ -56,7 +56,7 @@ export function checkLockState(state: LockState): void {
  * Checks that each claim and lock is in the table exactly once, and that each packed claim is in its
  * session's list.
  */
-function checkTable(state: LockState): void {
+function checkTable(state: MachineState): void {
   const { held, ended } = tableOf(state);
   for (const { id } of state.claims.busy())
     assert(held.byId.positionOf(id) + ended.byId.positionOf(id) === 0, "duplicate claim in the table", {
@@ -85,7 +85,7 @@ function checkTable(state: LockState): void {
   ended.check([...live, ...state.ended]);
 }
 
-function checkClaims(state: LockState): void {
+function checkClaims(state: MachineState): void {
   const { held: packed, ended: remembered } = tableOf(state);
   const counts = { held: packed.size, waiting: 0, ended: 0, revoked: 0 };
   const fences = new Float64Array(state.claims.size);
@@ -125,7 +125,7 @@ function checkClaims(state: LockState): void {
   checkFences(state, fences.subarray(0, granted));
 }
 
-function checkTextLength(state: LockState): void {
+function checkTextLength(state: MachineState): void {
   const { held } = tableOf(state);
   let length = 0;
   for (const session of state.sessions.values()) length += sessionTextLength(session);
@@ -141,7 +141,7 @@ function checkTextLength(state: LockState): void {
   assert(bytes === state.noteBytes, "wrong total note size", { bytes });
 }
 
-function checkFences(state: LockState, fences: Float64Array): void {
+function checkFences(state: MachineState, fences: Float64Array): void {
   let highest = 0;
   let lowest = Infinity;
   for (const fence of fences) {
@@ -188,7 +188,7 @@ function checkEnded(claim: Claim): void {
   assert(claim.resources.length === 0, "an ended claim must not hold or wait for any resource (I4)", details);
 }
 
-function checkLive(state: LockState, claim: Claim): void {
+function checkLive(state: MachineState, claim: Claim): void {
   const { session, resources, grant, end, enqueuedRevision, revision } = claim;
   const details = { claim: claim.id };
   const isHeld = claim.state === "held";
@@ -231,7 +231,7 @@ function checkLive(state: LockState, claim: Claim): void {
   assert(!isMissed, "a free resource must be granted to the next waiter", details);
 }
 
-function checkResource(state: LockState, resource: Resource): void {
+function checkResource(state: MachineState, resource: LiveResource): void {
   const { name, holders, queue, barriers } = resource;
   assert(state.resources.get(name) === resource, "a resource must be indexed by its name", { name });
   let previous = 0;
@@ -255,7 +255,7 @@ function checkResource(state: LockState, resource: Resource): void {
   });
 }
 
-function checkLock(lock: Lock): void {
+function checkLock(lock: LiveLock): void {
   const { mode, holders, name } = lock;
   const details = { lock: name };
   const modeOf = (claim: Claim): string | undefined => claimedPartOf(claim, lock)?.mode;
@@ -273,7 +273,7 @@ function checkLock(lock: Lock): void {
   }
 }
 
-function checkWaiters(lock: Lock): void {
+function checkWaiters(lock: LiveLock): void {
   const details = { lock: lock.name };
   const isShareable = isClear({ resource: lock, mode: "shared" });
   let exclusive = 0;
@@ -295,7 +295,7 @@ function checkWaiters(lock: Lock): void {
   );
 }
 
-function checkSemaphore(semaphore: Semaphore): void {
+function checkSemaphore(semaphore: LiveSemaphore): void {
   const { holders, queue, barriers, capacity, held, cooling, name } = semaphore;
   const details = { semaphore: name };
   const permitsIn = (claims: Iterable<Pick<Claim, "resources">>): number => {
@@ -320,7 +320,7 @@ function checkSemaphore(semaphore: Semaphore): void {
   }
 }
 
-function checkBarrier(state: LockState, barrier: Barrier): void {
+function checkBarrier(state: MachineState, barrier: Barrier): void {
   const details = { fence: barrier.fence };
   assert(
     barrierEnd(barrier) > state.now || state.budgetLeft <= 0,
@@ -365,7 +365,7 @@ function checkOwners({ claims, owners, isOneHolder, ref }: Session): void {
   assert(entries === 0, "the owner index must contain only live claims", { session: ref });
 }
 
-function checkSessions(state: LockState): void {
+function checkSessions(state: MachineState): void {
   const { sessions, tombstones, sessionsByRef, ended, now, budgetLeft } = state;
   for (const session of sessions.values()) {
     const { ref, seen, lastRenewal, graceLeftMs, ttlMs, expiresAt } = session;

@@ -9,10 +9,10 @@ import type { RemoveJobCommand, StartJobCommand } from "./commands.ts";
 import { jobNameOf } from "./hold-reports.ts";
 import type { Job } from "./job-records.ts";
 import type { Outcome } from "./outcomes.ts";
-import { type Claim, type LockState, tokenNameIn } from "./records.ts";
+import { type Claim, type MachineState, tokenNameIn } from "./records.ts";
 
 /** Creates or updates the job's record, and marks the claim as its attempt. Idempotent. */
-export function startJob(state: LockState, command: StartJobCommand): Outcome {
+export function startJob(state: MachineState, command: StartJobCommand): Outcome {
   const claim = ownLiveClaim(state, command);
   if ("kind" in claim) return claim;
   const name = jobNameOf(claim);
@@ -28,7 +28,7 @@ export function startJob(state: LockState, command: StartJobCommand): Outcome {
 
 /** Returns the job's updated or new record, without storing it, or the quota that prevents a new one. */
 export function jobRecordFor(
-  state: LockState,
+  state: MachineState,
   { session: { realm } }: Claim,
   name: string,
   { overdueAfterMs, jobsMax }: Pick<StartJobCommand, "overdueAfterMs" | "jobsMax">,
@@ -48,7 +48,7 @@ export function jobRecordFor(
 }
 
 /** One token may use half of the records. */
-function jobsQuota({ jobs }: LockState, realm: string | undefined, max: number): Outcome | undefined {
+function jobsQuota({ jobs }: MachineState, realm: string | undefined, max: number): Outcome | undefined {
   if (jobs.size >= max) return { kind: "quota", limit: "jobs", max };
   if (realm === undefined) return undefined;
   const share = Math.ceil(max / 2);
@@ -57,12 +57,12 @@ function jobsQuota({ jobs }: LockState, realm: string | undefined, max: number):
   return own < share ? undefined : { kind: "quota", limit: "jobs", max: share, token: tokenNameIn(realm) };
 }
 
-export function removeJob({ jobs }: LockState, { name }: RemoveJobCommand): Outcome {
+export function removeJob({ jobs }: MachineState, { name }: RemoveJobCommand): Outcome {
   return { kind: "job-removed", wasKnown: jobs.delete(name) };
 }
 
 /** Throws InvariantError unless every attempt, report and standby belongs to a live claim or session. */
-export function checkJobs(state: LockState): void {
+export function checkJobs(state: MachineState): void {
   const { jobs, attempts, attemptLeases, reports, standbys, claims, sessionsByRef } = state;
   for (const [id, hold] of attempts) {
     const leases = leasesOf(hold);

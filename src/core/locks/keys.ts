@@ -18,7 +18,7 @@ import {
   type Claim,
   isKey,
   keysSessionId,
-  type LockState,
+  type MachineState,
   type Session,
   stringValueOf,
   type Touched,
@@ -39,9 +39,9 @@ const neverMs = 2 ** 52;
 const keysTtlMs = 15_000;
 
 /** Applies the command's key changes atomically. */
-export function changeKeys(state: LockState, { keys }: ChangeKeysCommand, touched: Touched): Outcome {
-  const isNew = ({ fate }: KeyChange): boolean => fate === "new";
-  const added = keys.filter(isNew).length - keys.filter(({ fate }) => fate === "freed").length;
+export function changeKeys(state: MachineState, { keys }: ChangeKeysCommand, touched: Touched): Outcome {
+  const isNew = ({ effect }: KeyChange): boolean => effect === "new";
+  const added = keys.filter(isNew).length - keys.filter(({ effect }) => effect === "freed").length;
   const quota = quotaAfterSweep(state, () => quotaFor(state, added));
   if (quota !== undefined) return quota;
   // One key's expiry can affect another key, so handle all expirations before checking any key.
@@ -49,8 +49,8 @@ export function changeKeys(state: LockState, { keys }: ChangeKeysCommand, touche
   if (!keys.every((key) => isApplicable(state, key))) return { kind: "keys-moved" };
   for (const key of keys) {
     const holder = state.table.resource(key.name)?.holders.first();
-    if (key.fate === "same") continue;
-    if (key.fate === "changed") updateKey(state, present(holder, "hold of a key"), key);
+    if (key.effect === "same") continue;
+    if (key.effect === "changed") updateKey(state, present(holder, "hold of a key"), key);
     else if (holder !== undefined) endClaim(state, holder, { reason: "released", at: state.now }, touched);
     if (isNew(key)) createKey(state, key, touched);
   }
@@ -58,7 +58,7 @@ export function changeKeys(state: LockState, { keys }: ChangeKeysCommand, touche
 }
 
 /** Returns the quota rejection for `added` more keys, or undefined if they fit. */
-function quotaFor(state: LockState, added: number): Outcome | undefined {
+function quotaFor(state: MachineState, added: number): Outcome | undefined {
   if (added <= 0) return undefined;
   const settings = present(state.settings, "settings");
   const { claims } = settings;
@@ -75,20 +75,20 @@ function quotaFor(state: LockState, added: number): Outcome | undefined {
  * Returns true if the lock is unchanged since the leader read it and the change is applicable. A new hold
  * must not overtake claims waiting through the HTTP API.
  */
-function isApplicable(state: LockState, { name, seen, fate }: KeyChange): boolean {
+function isApplicable(state: MachineState, { name, seen, effect }: KeyChange): boolean {
   const resource = state.table.resource(name);
   if ((resource?.revision ?? 0) !== seen) return false;
   const holder = resource?.holders.first();
-  if (fate === "same") return true;
+  if (effect === "same") return true;
   // Reject a new key with an untrimmed name, which the leader may have chosen just before the lock machine
   // version was raised. The leader then retries with the escaped name.
-  if (resource === undefined && fate === "new")
+  if (resource === undefined && effect === "new")
     return state.version < trimmedNamesVersion || trimName(name) === name;
   const isUncontended = resource?.kind === "lock" && resource.queue.size + resource.barriers.size === 0;
-  return holder !== undefined && isKey(holder) && (fate !== "new" || isUncontended);
+  return holder !== undefined && isKey(holder) && (effect !== "new" || isUncontended);
 }
 
-function updateKey(state: LockState, claim: Claim, { value, leaseMs }: KeyChange): void {
+function updateKey(state: MachineState, claim: Claim, { value, leaseMs }: KeyChange): void {
   const since = present(claim.grant, "grant of a held claim").at;
   const maxHoldMs = leaseMs === "kept" ? claim.terms.maxHoldMs : leaseMs && state.now + leaseMs - since;
   const before = stringValueOf(claim);
@@ -101,7 +101,7 @@ function updateKey(state: LockState, claim: Claim, { value, leaseMs }: KeyChange
   state.changes.push({ claim, state: "held", isOverwrite: after !== undefined && after !== before });
 }
 
-function createKey(state: LockState, { name, value, leaseMs }: KeyChange, touched: Touched): void {
+function createKey(state: MachineState, { name, value, leaseMs }: KeyChange, touched: Touched): void {
   assert(leaseMs !== "kept", "a new key cannot keep an existing lease");
   const known = state.table.resource(name);
   assert(known?.kind !== "semaphore", "a key must be a lock", { name });
@@ -118,7 +118,7 @@ function createKey(state: LockState, { name, value, leaseMs }: KeyChange, touche
   assert(maybeGrant(state, claim), "a new key must be granted immediately", { name });
 }
 
-function keysSession(state: LockState): Session {
+function keysSession(state: MachineState): Session {
   const { now, wallMs, revision } = state;
   return (
     state.sessions.get(keysSessionId) ??

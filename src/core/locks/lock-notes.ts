@@ -15,17 +15,17 @@ import { erasedNote, isBlank, noteNameOf, storeNote } from "./note-store.ts";
 import { hasKey, withKey } from "./once-keys.ts";
 import type { Outcome } from "./outcomes.ts";
 import { claimsQuota, tokenQuota } from "./quotas.ts";
-import { type Claim, type Lock, type LockNote, type LockState, tokenNameIn } from "./records.ts";
+import { type Claim, type LiveLock, type LockNote, type MachineState, tokenNameIn } from "./records.ts";
 import { progressNotesVersion } from "./versions.ts";
 
-export function writeNote(state: LockState, command: WriteNoteCommand): Outcome {
+export function writeNote(state: MachineState, command: WriteNoteCommand): Outcome {
   const outcome = maybeWrite(state, command);
   if (outcome.kind === "noted" && command.attemptId !== undefined)
     recordAttemptKey(state, outcome.claim, command.attemptId);
   return outcome;
 }
 
-function maybeWrite(state: LockState, command: WriteNoteCommand): Outcome {
+function maybeWrite(state: MachineState, command: WriteNoteCommand): Outcome {
   const target = targetOf(state, command);
   if ("kind" in target) return target;
   const { claim, lock, known } = target;
@@ -53,7 +53,7 @@ function maybeWrite(state: LockState, command: WriteNoteCommand): Outcome {
 
 /** Returns the note record that results from a write. */
 function noteAfterWrite(
-  state: LockState,
+  state: MachineState,
   { claim, known }: Target,
   { text, isKey }: WriteNoteCommand,
 ): LockNote {
@@ -77,7 +77,7 @@ function noteAfterWrite(
  * `text`, so that recording the job cannot fail later in the hold. Idempotent.
  */
 export function reserveNote(
-  state: LockState,
+  state: MachineState,
   command: Omit<ReserveNoteCommand, "kind">,
   isRerun = false,
 ): Outcome {
@@ -105,7 +105,7 @@ export function reserveNote(
 }
 
 /** Removes notes at an operator's request. Skips any note that was rewritten after the leader selected it. */
-export function removeNotes(state: LockState, { notes }: RemoveNotesCommand): Outcome {
+export function removeNotes(state: MachineState, { notes }: RemoveNotesCommand): Outcome {
   let count = 0;
   for (const { name, wallMs } of notes) {
     const note = state.notes.get(name);
@@ -118,7 +118,7 @@ export function removeNotes(state: LockState, { notes }: RemoveNotesCommand): Ou
 
 interface Target {
   readonly claim: Claim;
-  readonly lock: Lock;
+  readonly lock: LiveLock;
   /** The stored note record, or an empty one. */
   readonly known: LockNote;
 }
@@ -128,7 +128,7 @@ interface Target {
  * claim must hold the target exclusively.
  */
 function targetOf(
-  state: LockState,
+  state: MachineState,
   command: Pick<WriteNoteCommand, "sessionId" | "claimId" | "name">,
 ): Target | Outcome {
   const claim = ownLiveClaim(state, command);
@@ -149,7 +149,7 @@ function targetOf(
  * Returns the quota rejection for storing this record, if any. Only growth over the stored record is charged,
  * so a write that adds nothing always succeeds.
  */
-function quotaFor(state: LockState, next: LockNote, bytesMax = Infinity): Outcome | undefined {
+function quotaFor(state: MachineState, next: LockNote, bytesMax = Infinity): Outcome | undefined {
   return quotaAfterSweep(state, () => {
     const { name, realm } = next;
     const known = state.notes.get(name);
@@ -162,7 +162,7 @@ function quotaFor(state: LockState, next: LockNote, bytesMax = Infinity): Outcom
 }
 
 /** Checks the memory budget: `bytesMax` for all notes, and half of that for one token's notes. */
-function bytesQuota(state: LockState, next: LockNote, bytesMax: number): Outcome | undefined {
+function bytesQuota(state: MachineState, next: LockNote, bytesMax: number): Outcome | undefined {
   const { name, realm } = next;
   const known = state.notes.get(name);
   const addedBytes = noteBytes(next) - (known === undefined ? 0 : noteBytes(known));

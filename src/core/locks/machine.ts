@@ -25,7 +25,7 @@ import { removeNotes, reserveNote, writeNote } from "./lock-notes.ts";
 import { withResolvedNames } from "./names.ts";
 import { trimNoteNames } from "./note-store.ts";
 import type { Outcome } from "./outcomes.ts";
-import type { ClaimChange, LockState, Resource, Touched } from "./records.ts";
+import type { ClaimChange, LiveResource, MachineState, Touched } from "./records.ts";
 import { endHandBack, revoke } from "./revoke.ts";
 import { deleteSemaphore, setSemaphore } from "./semaphores.ts";
 import {
@@ -84,7 +84,7 @@ export interface Applied {
  * Applies the next entry. Throws if the entry is out of order or an invariant is violated. If the entry
  * raises the version above `known`, throws NewerVersionError and leaves the state unchanged.
  */
-export function apply(state: LockState, entry: AppliedEntry, known = newestVersion): Applied {
+export function apply(state: MachineState, entry: AppliedEntry, known = newestVersion): Applied {
   const { index, time, command } = entry;
   const { revision, now } = state;
   if (command?.kind === "raise-version") checkVersion(command.version, known);
@@ -103,7 +103,7 @@ export function apply(state: LockState, entry: AppliedEntry, known = newestVersi
   return { outcome, changes: state.changes };
 }
 
-function applyCommand(state: LockState, command: Command | undefined): Outcome {
+function applyCommand(state: MachineState, command: Command | undefined): Outcome {
   if (command === undefined) {
     // This is the no-op entry that starts a term, and the failover grace period is measured from it. No time
     // passes, because the entry repeats the previous timestamp. Any expired deadlines that are still
@@ -120,7 +120,7 @@ function applyCommand(state: LockState, command: Command | undefined): Outcome {
   sweep(state);
   pruneTombstones(state);
   dropStaleMarks(state);
-  const touched = new Set<Resource>();
+  const touched = new Set<LiveResource>();
   const resolved = withResolvedNames(state, command);
   endDueBefore(state, resolved, touched);
   const outcome = execute(state, resolved, touched);
@@ -128,7 +128,11 @@ function applyCommand(state: LockState, command: Command | undefined): Outcome {
   return outcome;
 }
 
-function execute(state: LockState, command: Exclude<Command, BootstrapCommand>, touched: Touched): Outcome {
+function execute(
+  state: MachineState,
+  command: Exclude<Command, BootstrapCommand>,
+  touched: Touched,
+): Outcome {
   switch (command.kind) {
     case "advance-time":
       return { kind: "done" };
@@ -194,13 +198,13 @@ function execute(state: LockState, command: Exclude<Command, BootstrapCommand>, 
  * token counter (Guarantees §6).
  */
 export function hasBootstrapped(
-  { settings, clusterId }: Readonly<LockState>,
+  { settings, clusterId }: Readonly<MachineState>,
   expectedClusterId: string,
 ): boolean {
   return settings !== undefined && clusterId === expectedClusterId;
 }
 
-function bootstrap(state: LockState, command: BootstrapCommand): Outcome {
+function bootstrap(state: MachineState, command: BootstrapCommand): Outcome {
   if (hasBootstrapped(state, command.clusterId)) return { kind: "done" };
   state.settings ??= command.settings;
   state.clusterId = command.clusterId;
@@ -208,7 +212,7 @@ function bootstrap(state: LockState, command: BootstrapCommand): Outcome {
   return { kind: "done" };
 }
 
-function raiseVersion(state: LockState, version: number, touched: Touched): Outcome {
+function raiseVersion(state: MachineState, version: number, touched: Touched): Outcome {
   // Earlier versions may have left grantable claims waiting.
   if (state.version < allQueuesVersion && version >= allQueuesVersion)
     for (const resource of resourcesWithWaiters(state)) touched.add(resource);
@@ -220,7 +224,7 @@ function raiseVersion(state: LockState, version: number, touched: Touched): Outc
 }
 
 /** Returns the resources that have waiters, in an order that is the same on all members. */
-function resourcesWithWaiters({ resources }: LockState): readonly Resource[] {
+function resourcesWithWaiters({ resources }: MachineState): readonly LiveResource[] {
   const awaited = [...resources.busy()].filter(({ queue }) => queue.size > 0);
   return awaited.sort((a, b) => compareStrings(a.name, b.name));
 }
@@ -229,7 +233,7 @@ function resourcesWithWaiters({ resources }: LockState): readonly Resource[] {
  * Applies the setting changes atomically. They take effect with the next entry and do not affect existing
  * grants.
  */
-function setSettings(state: LockState, { changes }: SetSettingsCommand): Outcome {
+function setSettings(state: MachineState, { changes }: SetSettingsCommand): Outcome {
   const settings = { ...present(state.settings, "settings"), ...Object.fromEntries(changes) };
   const errors = settingErrorsOf(settings, state.version);
   if (errors.length > 0) return { kind: "settings-refused", faults: errors };
@@ -240,7 +244,7 @@ function setSettings(state: LockState, { changes }: SetSettingsCommand): Outcome
 /**
  * Returns how often the leader must log the cluster time while any deadline is pending (Guarantees rule 5).
  */
-export function timeLogIntervalMs(state: LockState): number {
+export function timeLogIntervalMs(state: MachineState): number {
   let shortest = Infinity;
   for (const ttlMs of state.ttlCounts.keys()) shortest = Math.min(shortest, ttlMs);
   return Math.min(Math.max(shortest / 4, 1_000), 60_000);

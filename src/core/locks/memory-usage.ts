@@ -12,10 +12,10 @@ import {
   type Claim,
   type ClaimRejection,
   keysSessionId,
+  type LiveResource,
   type LockNote,
-  type LockState,
+  type MachineState,
   type ReadableState,
-  type Resource,
   type Session,
 } from "./records.ts";
 import { bareTombstonesVersion, sharesVersion } from "./versions.ts";
@@ -35,7 +35,7 @@ export function claimTextLength(
   return owner.length + lengthOf(metadata) + extraResourcesLength(requests);
 }
 
-type Named = Pick<Resource, "name">;
+type Named = Pick<LiveResource, "name">;
 
 /** Approximate memory used by a lock's record, expressed as a string length in UTF-16 code units. */
 const recordLength = 256;
@@ -96,17 +96,21 @@ export const recordBytes = {
   rememberedWhole: 350,
 } as const;
 
-/** The consumers that are not access tokens. Neither is a valid realm or token name. */
-export const redisConsumer = "(redis)";
-export const tokenlessConsumer = "(no-token)";
+/** The realms charged for records without an access token. Neither can be a token's realm or name. */
+export const redisRealm = "(redis)";
+export const tokenlessRealm = "(no-token)";
 
-/** Returns the account that a session's memory is charged to: its token's realm, or one of the two above. */
-export function consumerOf({ id, realm }: Pick<Session, "id" | "realm">): string {
-  return realm ?? (id === keysSessionId ? redisConsumer : tokenlessConsumer);
+/** Returns the realm that a session's memory is charged to: its token's, or one of the two above. */
+export function realmOfSession({ id, realm }: Pick<Session, "id" | "realm">): string {
+  return realm ?? (id === keysSessionId ? redisRealm : tokenlessRealm);
 }
 
 /** Adds a live claim to the state's totals, or removes it. */
-export function countClaim(state: LockState, { id, session, requested, terms }: Claim, delta: 1 | -1): void {
+export function countClaim(
+  state: MachineState,
+  { id, session, requested, terms }: Claim,
+  delta: 1 | -1,
+): void {
   const pairs = terms.metadata.length;
   const bytes =
     recordBytes.unpackedClaim +
@@ -115,31 +119,31 @@ export function countClaim(state: LockState, { id, session, requested, terms }: 
     pairs * recordBytes.metadataPair;
   state.recordBytes.claims += charge(
     state,
-    consumerOf(session),
+    realmOfSession(session),
     delta * bytes,
     delta * claimTextLength(terms, requested),
   );
 }
 
 /** Adds claims that enter a session's `unseenEnds` to the state's totals, or removes those that leave it. */
-export function countUnseenEnds(state: LockState, session: Session, delta: number): void {
+export function countUnseenEnds(state: MachineState, session: Session, delta: number): void {
   if (delta !== 0)
-    state.recordBytes.claims += charge(state, consumerOf(session), delta * recordBytes.unpackedClaim, 0);
+    state.recordBytes.claims += charge(state, realmOfSession(session), delta * recordBytes.unpackedClaim, 0);
 }
 
-export function countSession(state: LockState, session: Session, delta: 1 | -1): void {
+export function countSession(state: MachineState, session: Session, delta: 1 | -1): void {
   const bytes = recordBytes.session + session.metadata.length * recordBytes.metadataPair;
   state.recordBytes.sessions += charge(
     state,
-    consumerOf(session),
+    realmOfSession(session),
     delta * bytes,
     delta * sessionTextLength(session),
   );
 }
 
 export function countBarrier(
-  state: LockState,
-  { realm = tokenlessConsumer, resources }: Barrier,
+  state: MachineState,
+  { realm = tokenlessRealm, resources }: Barrier,
   delta: 1 | -1,
 ): void {
   const length = extraResourcesLength(resources.map(({ resource }) => resource));
@@ -147,15 +151,15 @@ export function countBarrier(
 }
 
 /** Returns the bytes that it has charged, including those of the text. */
-function charge(state: LockState, consumer: string, bareBytes: number, textLength: number): number {
+function charge(state: MachineState, realm: string, bareBytes: number, textLength: number): number {
   const bytes = bareBytes + 2 * textLength;
   state.textLength += textLength;
-  const usage = state.consumers.get(consumer);
-  if (usage === undefined) state.consumers.set(consumer, { bytes, textLength });
+  const usage = state.realmMemory.get(realm);
+  if (usage === undefined) state.realmMemory.set(realm, { bytes, textLength });
   else {
     usage.bytes += bytes;
     usage.textLength += textLength;
-    if (usage.bytes === 0) state.consumers.delete(consumer);
+    if (usage.bytes === 0) state.realmMemory.delete(realm);
   }
   return bytes;
 }
@@ -172,9 +176,9 @@ function claimBytes(state: ReadableState): number {
   return state.recordBytes.claims - state.idleHolds.size * savedByPacking;
 }
 
-/** Returns one consumer's part of `liveBytes`. */
-export function consumerBytes({ consumers, idleHolds }: ReadableState, consumer: string): number {
-  return (consumers.get(consumer)?.bytes ?? 0) - idleHolds.sizeOf(consumer) * savedByPacking;
+/** Returns one realm's part of `liveBytes`. */
+export function realmBytes({ realmMemory, idleHolds }: ReadableState, realm: string): number {
+  return (realmMemory.get(realm)?.bytes ?? 0) - idleHolds.sizeOf(realm) * savedByPacking;
 }
 
 /** Estimates the memory of ended claims and sessions, and of notes. */
@@ -206,13 +210,13 @@ function lengthOf(metadata: Metadata): number {
  * Drops a claim's metadata when the claim ends, because the metadata is never shown again. Before version 4,
  * ended claims kept their metadata.
  */
-export function dropMetadata({ version }: LockState, claim: Claim): void {
+export function dropMetadata({ version }: MachineState, claim: Claim): void {
   if (version < sharesVersion || claim.terms.metadata.length === 0) return;
   claim.terms = { ...claim.terms, metadata: noMetadata };
 }
 
 /** Like `dropMetadata`, for a session. */
-export function dropSessionMetadata({ version }: LockState, session: Session): void {
+export function dropSessionMetadata({ version }: MachineState, session: Session): void {
   if (version >= bareTombstonesVersion) session.metadata = noMetadata;
 }
 
@@ -221,7 +225,7 @@ export function dropSessionMetadata({ version }: LockState, session: Session): v
  * from the blocking claims, as long as those claims are live.
  */
 export function withoutBlockerMetadata(
-  { version }: LockState,
+  { version }: MachineState,
   rejection: ClaimRejection | undefined,
 ): ClaimRejection | undefined {
   if (version < sharesVersion || rejection === undefined) return rejection;

@@ -3,7 +3,7 @@
  */
 import { trimName } from "../../base/trim-name.ts";
 import type { Command } from "./commands.ts";
-import { isKey, type LockState, type ReadableState } from "./records.ts";
+import { isKey, type MachineState, type ReadableState } from "./records.ts";
 import { oneHolderVersion, trimmedNamesVersion } from "./versions.ts";
 
 /**
@@ -23,7 +23,7 @@ export function resolveResourceName({ version, resources }: ReadableState, name:
 }
 
 /** Returns the command with its resource names resolved. */
-export function withResolvedNames<C extends Command>(state: LockState, command: C): C {
+export function withResolvedNames<C extends Command>(state: MachineState, command: C): C {
   switch (command.kind) {
     case "set-semaphore":
     case "delete-semaphore":

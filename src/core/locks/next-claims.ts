@@ -13,10 +13,10 @@ import {
   type AwakeWaiter,
   type Claim,
   type ClaimedResource,
-  type Lock,
-  type LockState,
+  type LiveLock,
+  type LiveResource,
+  type MachineState,
   queueOrderOf,
-  type Resource,
 } from "./records.ts";
 import { advanceFirstUnpassed, claimedPartOf, isClear, isExclusive, isGrantable } from "./resources.ts";
 
@@ -24,7 +24,7 @@ import { advanceFirstUnpassed, claimedPartOf, isClear, isExclusive, isGrantable 
  * Returns the oldest waiting claim that can be granted now, if any. Resumes from the current position of the
  * `queue` iterator.
  */
-export function nextGrantable(resource: Resource, queue: Iterator<Claim>): Claim | undefined {
+export function nextGrantable(resource: LiveResource, queue: Iterator<Claim>): Claim | undefined {
   for (let next = queue.next(); next.done !== true; next = queue.next()) {
     if (isGrantable(next.value)) return next.value;
     if (!maybeSkip(next.value, resource)) return undefined;
@@ -36,7 +36,10 @@ export function nextGrantable(resource: Resource, queue: Iterator<Claim>): Claim
  * Yields, in order, the waiting claims that could be granted together now. Some may have expired, in which
  * case the caller ends them.
  */
-export function* grantCandidates(state: LockState, resource: Resource): Generator<Claim, void, undefined> {
+export function* grantCandidates(
+  state: MachineState,
+  resource: LiveResource,
+): Generator<Claim, void, undefined> {
   let free = resource.kind === "semaphore" ? freePermits(resource) : 0;
   for (const claim of waitersIn(state, resource)) {
     if (claim.resources.length > 1 && !isGrantable(claim)) {
@@ -58,13 +61,13 @@ export function* grantCandidates(state: LockState, resource: Resource): Generato
 }
 
 /** Returns a resource's waiters in order, omitting those that were skipped and are still blocked. */
-export function waitersIn(state: LockState, resource: Resource): Iterable<Claim> {
+export function waitersIn(state: MachineState, resource: LiveResource): Iterable<Claim> {
   // Only lock queues skip waiters, and only multi-resource waiters are skipped.
   const hasNoSkipped = resource.kind === "semaphore" || resource.severalWaiters === 0;
   return hasNoSkipped ? resource.queue : unpassedIn(state, resource);
 }
 
-function* unpassedIn(state: LockState, resource: Lock): Generator<Claim, void, undefined> {
+function* unpassedIn(state: MachineState, resource: LiveLock): Generator<Claim, void, undefined> {
   for (let next = nextAwake(state, resource, 0); next !== undefined; ) {
     yield next.claim;
     next = nextAwake(state, resource, next.queueOrder);
@@ -76,7 +79,7 @@ function* unpassedIn(state: LockState, resource: Lock): Generator<Claim, void, u
  * Skips a blocked claim if later claims may overtake it. They may do so when the claim requests this lock in
  * shared mode and is blocked on another resource. Returns true if the claim was skipped.
  */
-function maybeSkip(claim: Claim, resource: Resource): boolean {
+function maybeSkip(claim: Claim, resource: LiveResource): boolean {
   const claimed = claimedPartOf(claim, resource);
   if (claimed?.mode !== "shared" || !isClear(claimed)) return false;
   advanceFirstUnpassed(claimed.resource, claim);
@@ -86,7 +89,7 @@ function maybeSkip(claim: Claim, resource: Resource): boolean {
 // ---- skipped waiters --------------------------------------------------------------------------------------
 
 /** Wakes a waiter that queue scans have been skipping, so that it is checked again in all of its queues. */
-export function wake({ awake }: LockState, claim: Claim): void {
+export function wake({ awake }: MachineState, claim: Claim): void {
   const queueOrder = queueOrderOf(claim);
   const index = indexAfter(awake, queueOrder);
   if (awake[index - 1]?.claim !== claim) awake.splice(index, 0, { queueOrder, claim });
@@ -95,7 +98,7 @@ export function wake({ awake }: LockState, claim: Claim): void {
 /**
  * Wakes the multi-resource claims that are grantable now that the resources in `state.mayUnblock` are available.
  */
-function wakeUnblocked(state: LockState): void {
+function wakeUnblocked(state: MachineState): void {
   if (state.mayUnblock.size === 0) return;
   for (const resource of state.mayUnblock) {
     if (resource.severalWaiters === 0) continue;
@@ -106,7 +109,7 @@ function wakeUnblocked(state: LockState): void {
 }
 
 /** Yields the waiters that this resource no longer blocks, excluding those already skipped in its queue. */
-function* unblockedWaiters(resource: Resource): Generator<Claim, void, undefined> {
+function* unblockedWaiters(resource: LiveResource): Generator<Claim, void, undefined> {
   const first = resource.queue.first();
   if (first === undefined) return;
   if (resource.kind === "semaphore" || isExclusive(first, resource)) return yield first;
@@ -121,7 +124,11 @@ function* unblockedWaiters(resource: Resource): Generator<Claim, void, undefined
  * Returns the next of this lock's skipped waiters that is marked to be checked again, starting after the
  * queue ordering key `after`.
  */
-function nextAwake(state: LockState, { queue, firstUnpassed }: Lock, after: number): AwakeWaiter | undefined {
+function nextAwake(
+  state: MachineState,
+  { queue, firstUnpassed }: LiveLock,
+  after: number,
+): AwakeWaiter | undefined {
   wakeUnblocked(state);
   const { awake } = state;
   const end = firstUnpassed === undefined ? Infinity : queueOrderOf(firstUnpassed);
@@ -149,7 +156,7 @@ function indexAfter(awake: readonly AwakeWaiter[], queueOrder: number): number {
  * Removes the claims that are no longer grantable from `state.awake`, the list of waiters to check again.
  * Call after a round of grants. The remaining claims may still be granted during the current entry.
  */
-export function pruneAwake(state: LockState): void {
+export function pruneAwake(state: MachineState): void {
   wakeUnblocked(state);
   if (state.awake.length === 0) return;
   state.awake = state.awake.filter(({ claim }) => claim.state === "waiting" && isGrantable(claim));

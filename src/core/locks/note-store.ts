@@ -5,7 +5,7 @@
 import { trimName } from "../../base/trim-name.ts";
 import { noteBytes } from "./memory-usage.ts";
 import { addTokenUsage } from "./quotas.ts";
-import type { ClaimedResource, LockNote, LockState, ReadableState } from "./records.ts";
+import type { ClaimedResource, LockNote, MachineState, ReadableState } from "./records.ts";
 import { trimmedNamesVersion } from "./versions.ts";
 
 /**
@@ -28,7 +28,7 @@ export function isBlank({ text, keys }: LockNote): boolean {
 }
 
 /** Stores a note record, replacing the one with the same name. An empty record is deleted. */
-export function storeNote(state: LockState, note: LockNote): void {
+export function storeNote(state: MachineState, note: LockNote): void {
   const known = state.notes.get(note.name);
   if (known !== undefined) count(state, known, -1);
   if (isBlank(note) && note.reserved === undefined) return void state.notes.delete(note.name);
@@ -44,7 +44,7 @@ export function erasedNote(note: LockNote): LockNote {
 }
 
 /** Frees the quota that a hold reserved for writing notes. Called when the hold ends. */
-export function endReservations(state: LockState, resources: readonly ClaimedResource[]): void {
+export function endReservations(state: MachineState, resources: readonly ClaimedResource[]): void {
   if (state.notes.size === 0) return;
   for (const { resource, mode } of resources) {
     const note = mode === "exclusive" ? state.notes.get(noteNameOf(state, resource.name)) : undefined;
@@ -56,7 +56,7 @@ export function endReservations(state: LockState, resources: readonly ClaimedRes
  * Moves each note to its trimmed lock name, where the next holder will read it. If two notes collide, the
  * later one wins.
  */
-export function trimNoteNames(state: LockState): void {
+export function trimNoteNames(state: MachineState): void {
   const untrimmed = [...state.notes.values()].filter(({ name }) => trimName(name) !== name);
   for (const note of untrimmed) {
     const name = trimName(note.name);
@@ -65,7 +65,7 @@ export function trimNoteNames(state: LockState): void {
   }
 }
 
-function count(state: LockState, note: LockNote, sign: 1 | -1): void {
+function count(state: MachineState, note: LockNote, sign: 1 | -1): void {
   const bytes = sign * noteBytes(note);
   addTokenUsage(state, note.realm, "claims", sign);
   addTokenUsage(state, note.realm, "noteBytes", bytes);

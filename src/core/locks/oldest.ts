@@ -10,8 +10,8 @@ import {
   type Claim,
   type ClaimSelector,
   isSortedSet,
+  type LiveResource,
   type ReadableState,
-  type Resource,
 } from "./records.ts";
 
 export function* oldestHolds(state: ReadableState, wanted: ClaimSelector): Scan<readonly Claim[]> {
@@ -42,7 +42,7 @@ export function* oldestWaits(state: ReadableState, wanted: ClaimSelector): Scan<
 }
 
 /** Returns the first waiter that is not a standby. A standby is expected to wait indefinitely. */
-export function firstBlockedWaiter(state: ReadableState, { queue }: Resource): Claim | undefined {
+export function firstBlockedWaiter(state: ReadableState, { queue }: LiveResource): Claim | undefined {
   for (const claim of queue) if (!isStandby(state, claim)) return claim;
   return undefined;
 }
@@ -61,8 +61,8 @@ export function isStandby({ standbys, jobs }: ReadableState, { id, terms, resour
 export function* delayedResources(
   state: ReadableState,
   { count, isWanted }: ClaimSelector,
-): Scan<readonly Resource[]> {
-  const found = new Set<Resource>();
+): Scan<readonly LiveResource[]> {
+  const found = new Set<LiveResource>();
   yield* scanEach(state.barriers.values(), (barrier) => {
     if (barrierEnd(barrier) <= state.now || wasReleased(barrier, state.claims)) return undefined;
     for (const { resource } of barrier.resources)
@@ -88,13 +88,13 @@ class OldestClaims {
   readonly #state: Claim["state"];
   readonly #wanted: ClaimSelector;
   readonly #found: TopK<string>;
-  readonly #firstOf: (resource: Resource) => Claim | undefined;
+  readonly #firstOf: (resource: LiveResource) => Claim | undefined;
 
   /** `firstOf` returns the one claim that a resource contributes. */
   constructor(
     state: Claim["state"],
     wanted: ClaimSelector,
-    firstOf: (resource: Resource) => Claim | undefined,
+    firstOf: (resource: LiveResource) => Claim | undefined,
   ) {
     this.#firstOf = firstOf;
     this.#state = state;

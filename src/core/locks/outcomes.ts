@@ -4,7 +4,7 @@
  * entry is applied.
  */
 import type { Job, JobSchedule } from "./job-records.ts";
-import type { Claim, ClaimEndReason, ResourceDenial, Semaphore, Session, Token } from "./records.ts";
+import type { Claim, ClaimEndReason, LiveSemaphore, ResourceDenial, Session, Token } from "./records.ts";
 import type { SettingError, Settings } from "./settings.ts";
 
 export type Outcome =
@@ -93,10 +93,10 @@ export type Outcome =
   /** The claim is waiting, or a job cannot start because the claim is not for one exclusive lock. */
   | { readonly kind: "not-a-job"; readonly claim: Claim }
   | ResourceDenial
-  | { readonly kind: "semaphore"; readonly semaphore: Semaphore; readonly created: boolean }
+  | { readonly kind: "semaphore"; readonly semaphore: LiveSemaphore; readonly created: boolean }
   | { readonly kind: "semaphore-deleted"; readonly name: string }
   /** The semaphore has holders or waiters. */
-  | { readonly kind: "in-use"; readonly semaphore: Semaphore }
+  | { readonly kind: "in-use"; readonly semaphore: LiveSemaphore }
   /**
    * The session was killed, by this command or an earlier one. If the operator asserted that the client has
    * stopped, `vouched` contains the operator's reason.

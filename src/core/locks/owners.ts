@@ -14,7 +14,7 @@
  */
 import { assert } from "../../base/assert.ts";
 import type { AcquireCommand, ResourceRequest } from "./commands.ts";
-import type { Claim, Denial, LockState, Owner, Session } from "./records.ts";
+import type { Claim, Denial, MachineState, Owner, Session } from "./records.ts";
 import { holdsIn } from "./resources.ts";
 
 /**
@@ -60,7 +60,7 @@ export function isWaitOf(waiting: Claim, { session, terms, requested }: Claim): 
  * have several claims on one semaphore.
  */
 export function ownerConflict(
-  state: LockState,
+  state: MachineState,
   session: Session,
   command: AcquireCommand,
 ): Denial | undefined {
@@ -135,7 +135,7 @@ export function waitOf({ owners, isOneHolder }: Session, owner: string | undefin
  * covers the whole request. Failing that, it refers to a hold that covers part of the request.
  */
 export function namedHolderConflict(
-  state: LockState,
+  state: MachineState,
   session: Session,
   { resources: requested }: AcquireCommand,
 ): Denial | undefined {

@@ -6,12 +6,12 @@
 import { assert, present } from "../../base/assert.ts";
 import { noteBytes } from "./memory-usage.ts";
 import type { Outcome } from "./outcomes.ts";
-import { type LockState, realmOf, type Token, type TokenUsage, tokenNameIn } from "./records.ts";
+import { type MachineState, realmOf, type Token, type TokenUsage, tokenNameIn } from "./records.ts";
 import { limitsOf } from "./settings.ts";
 
 /** Adds `delta` to one of a token's usage counters. */
 export function addTokenUsage(
-  state: LockState,
+  state: MachineState,
   realm: string | undefined,
   counter: "sessions" | "claims" | "noteBytes",
   delta: number,
@@ -31,7 +31,7 @@ export function addTokenUsage(
  * Returns the token that the realm identifies. Returns undefined if that token was deleted, even if a later
  * token has the same name.
  */
-export function tokenOfRealm({ tokens }: Pick<LockState, "tokens">, realm: string): Token | undefined {
+export function tokenOfRealm({ tokens }: Pick<MachineState, "tokens">, realm: string): Token | undefined {
   const token = tokens.get(tokenNameIn(realm));
   return token !== undefined && realmOf(token) === realm ? token : undefined;
 }
@@ -40,7 +40,7 @@ export function tokenOfRealm({ tokens }: Pick<LockState, "tokens">, realm: strin
  * Returns the quota rejection for one more session or claim, or undefined if the token is below its limit.
  */
 export function tokenQuota(
-  state: LockState,
+  state: MachineState,
   realm: string | undefined,
   counter: "sessions" | "claims",
 ): Extract<Outcome, { kind: "quota" }> | undefined {
@@ -55,7 +55,7 @@ export function tokenQuota(
  * claims, because they use as much memory.
  */
 export function claimsQuota(
-  state: LockState,
+  state: MachineState,
   added: number,
 ): Extract<Outcome, { kind: "quota" }> | undefined {
   const { claims: max } = present(state.settings, "settings");
@@ -67,7 +67,7 @@ export function claimsQuota(
  * Throws InvariantError unless the usage counters match the sessions, claims, barriers and notes. Linear in
  * the number of sessions, barriers and notes.
  */
-export function checkTokenUsage({ sessions, barriers, notes, shares }: LockState): void {
+export function checkTokenUsage({ sessions, barriers, notes, shares }: MachineState): void {
   const counted = new Map<string, Omit<TokenUsage, "realm">>();
   const add = (realm: string | undefined, counter: keyof Omit<TokenUsage, "realm">, delta: number): void => {
     if (realm === undefined) return;

@@ -1,6 +1,6 @@
 /**
  * The state of the lock machine: sessions, claims and resources. These are the only mutable records in this
- * folder, and only `machine.ts` and its callees modify them. All state is reachable from `LockState`.
+ * folder, and only `machine.ts` and its callees modify them. All state is reachable from `MachineState`.
  */
 
 import type { Scan } from "../../base/scan.ts";
@@ -241,7 +241,7 @@ export type Denial =
 /** Why a request is incompatible with the requested resource. */
 export type ResourceDenial =
   /** The name belongs to a resource of the other kind. */
-  | { readonly kind: "kind-mismatch"; readonly name: string; readonly is: Resource["kind"] }
+  | { readonly kind: "kind-mismatch"; readonly name: string; readonly is: LiveResource["kind"] }
   | { readonly kind: "semaphore-unknown"; readonly name: string }
   /** The request exceeds the capacity, so it could never be granted. */
   | { readonly kind: "exceeds-capacity"; readonly permits: number; readonly capacity: number }
@@ -278,12 +278,12 @@ export interface Blocker {
 export type ClaimedResource = ClaimedLock | ClaimedPermits;
 
 interface ClaimedLock {
-  readonly resource: Lock;
+  readonly resource: LiveLock;
   readonly mode: LockMode;
 }
 
 export interface ClaimedPermits {
-  readonly resource: Semaphore;
+  readonly resource: LiveSemaphore;
   readonly mode: "permits";
   /** Number of permits requested, at least 1. */
   readonly permits: number;
@@ -300,13 +300,13 @@ export interface ClaimedPermits {
  * A resource exists while it has a holder, waiter or barrier. A persistent semaphore exists until it is
  * deleted.
  */
-export type Resource = Lock | Semaphore;
+export type LiveResource = LiveLock | LiveSemaphore;
 
 /**
  * Resources that an entry has changed. They are granted to waiters only after the current step has finished
  * ending claims.
  */
-export type Touched = Set<Resource>;
+export type Touched = Set<LiveResource>;
 
 interface ResourceState {
   readonly name: string;
@@ -327,7 +327,7 @@ interface ResourceState {
 }
 
 /** A lock, deleted when idle. I1: it has either one exclusive holder or only shared holders. */
-export interface Lock extends ResourceState {
+export interface LiveLock extends ResourceState {
   readonly kind: "lock";
   /** Mode of the current holders, or undefined if there are none. */
   mode: LockMode | undefined;
@@ -351,13 +351,13 @@ export interface AwakeWaiter {
 }
 
 /** The fields of a lock that cannot be derived from its claims. */
-export type LockMarks = Pick<Lock, "revision" | "exclusiveMark" | "sharedMark">;
+export type LockMarks = Pick<LiveLock, "revision" | "exclusiveMark" | "sharedMark">;
 
 /**
  * A semaphore, deleted when idle unless `isSet`. I2: held + cooling <= capacity, except after the capacity
  * was reduced.
  */
-export interface Semaphore extends ResourceState {
+export interface LiveSemaphore extends ResourceState {
   readonly kind: "semaphore";
   capacity: number;
   /** True if an operator has set the capacity. The semaphore then persists until it is deleted. */
@@ -434,14 +434,14 @@ export interface ClaimChange {
 export interface ClaimTable {
   /** Returns a claim that is live, remembered, or ended but unacknowledged. */
   claim(id: string): Claim | undefined;
-  resource(name: string): Resource | undefined;
+  resource(name: string): LiveResource | undefined;
   /**
    * Adds a resource, or adds a claim to the table and its session. Returns false if the name or ID already
    * exists.
    */
-  add(record: Claim | Resource): boolean;
+  add(record: Claim | LiveResource): boolean;
   /** Removes an idle resource, or a claim that need not be remembered. */
-  drop(record: Claim | Resource): void;
+  drop(record: Claim | LiveResource): void;
   createSessionClaims(): SessionClaims;
   /** Returns all live claims of a session as mutable records, oldest first. */
   claimsOf(session: Session): readonly Claim[];
@@ -492,8 +492,8 @@ export interface Records<V> {
 /** Scans the packed holds. Each is the only claim on one lock, and is identified here by that lock's name. */
 export interface IdleHolds {
   readonly size: number;
-  /** Returns the number of packed holds of one consumer (`consumerOf`). */
-  sizeOf(consumer: string): number;
+  /** Returns the number of packed holds of one realm (`realmOfSession`). */
+  sizeOf(realm: string): number;
   scanNames(visit: (name: string) => void): Scan;
   /** Finds the oldest matching holds. */
   scanOldest(wanted: ClaimSelector): Scan<readonly string[]>;
@@ -613,7 +613,7 @@ export interface LockNote {
   readonly isProgress?: boolean | undefined;
 }
 
-export interface LockState {
+export interface MachineState {
   /**
    * The lock machine version under which entries are applied. All members agree on it, including members that
    * support later versions (`newestVersion`).
@@ -651,7 +651,7 @@ export interface LockState {
   /** Holds that were packed after being idle. Returned as copies. */
   readonly idleHolds: IdleHolds;
   /** Locks and semaphores, which share one namespace. */
-  readonly resources: Records<Resource>;
+  readonly resources: Records<LiveResource>;
   /** The count and IDs of the remembered claims, in the order in which the claims ended. */
   readonly remembered: Remembered;
   /** The IDs of the remembered claims that their clients have acknowledged, in that order (`acks.ts`). */
@@ -660,11 +660,11 @@ export interface LockState {
    * Resources that may have unblocked waiters since they were last checked (`next-claims.ts`). Empty between
    * entries.
    */
-  readonly mayUnblock: Set<Resource>;
+  readonly mayUnblock: Set<LiveResource>;
   /** Skipped waiters that must be checked again, in queue order. Empty between entries. */
   awake: AwakeWaiter[];
   /** Resources and waiters whose expired deadlines the current entry has already handled. */
-  readonly settled: Set<Resource | Claim>;
+  readonly settled: Set<LiveResource | Claim>;
   /** Revoked holds in their grace period, by session (`revoked.ts`). */
   readonly revoked: Map<Session, Set<Claim>>;
   /** Barriers, by the fencing token of the ended hold. */
@@ -703,8 +703,8 @@ export interface LockState {
   textLength: number;
   /** The memory of live records, as if no hold were packed. Derived, so snapshots omit it. */
   readonly recordBytes: { sessions: number; claims: number; barriers: number };
-  /** `recordBytes` and `textLength` by consumer (`consumerOf`). Consumers without records are absent. */
-  readonly consumers: Map<string, { bytes: number; textLength: number }>;
+  /** `recordBytes` and `textLength` by realm (`realmOfSession`). Realms without records are absent. */
+  readonly realmMemory: Map<string, { bytes: number; textLength: number }>;
   /** Approximate memory used by all notes (`noteBytes`). Derived from the notes, so snapshots omit it. */
   noteBytes: number;
   /** The claim changes made by the last entry. */
@@ -717,7 +717,7 @@ export interface LockState {
 }
 
 /** Read-only view of the state, without the mutable table. */
-export type ReadableState = Readonly<Omit<LockState, "table">>;
+export type ReadableState = Readonly<Omit<MachineState, "table">>;
 
 /** Creates a claim record. All claims are created here so that they share one hidden class in V8. */
 export function createClaim(

@@ -12,12 +12,12 @@ import {
   type Claim,
   type ClaimedResource,
   type ClaimRejection,
-  type Lock,
+  type LiveLock,
+  type LiveResource,
+  type LiveSemaphore,
   type LockMarks,
-  type LockState,
+  type MachineState,
   queueOrderOf,
-  type Resource,
-  type Semaphore,
   type Session,
 } from "./records.ts";
 
@@ -26,8 +26,8 @@ const blockersMax = 8;
 /** Maximum number of waiters scanned to find the blocking claims. */
 const blockersScanMax = 100;
 
-export function createSemaphore(state: LockState, name: string, capacity: number): Semaphore {
-  const semaphore: Semaphore = {
+export function createSemaphore(state: MachineState, name: string, capacity: number): LiveSemaphore {
+  const semaphore: LiveSemaphore = {
     kind: "semaphore",
     name,
     holders: new OrderedSet(),
@@ -48,14 +48,14 @@ export function createSemaphore(state: LockState, name: string, capacity: number
   return semaphore;
 }
 
-export function createLock(state: LockState, name: string): Lock {
+export function createLock(state: MachineState, name: string): LiveLock {
   const lock = lockRecord(name, { revision: state.revision, exclusiveMark: 0, sharedMark: 0 });
   state.table.add(lock);
   return lock;
 }
 
 /** Creates a lock record that has no holders. Does not add the record to the table. */
-export function lockRecord(name: string, { revision, exclusiveMark, sharedMark }: LockMarks): Lock {
+export function lockRecord(name: string, { revision, exclusiveMark, sharedMark }: LockMarks): LiveLock {
   return {
     kind: "lock",
     name,
@@ -89,7 +89,7 @@ export function isUncontendedHold({ resources, state }: Claim): boolean {
  * Returns true for an uncontended lock (`isUncontendedHold`), which hashes and snapshots embed in its
  * holder's record.
  */
-export function isEmbeddedInHolder(resource: Resource): boolean {
+export function isEmbeddedInHolder(resource: LiveResource): boolean {
   const holder = resource.holders.first();
   return holder !== undefined && isUncontendedHold(holder);
 }
@@ -98,7 +98,7 @@ export function isEmbeddedInHolder(resource: Resource): boolean {
  * Deletes a resource if it is idle, unless it is a persistent semaphore. Fencing tokens for the name still
  * increase afterwards, because all names share one counter.
  */
-export function dropIfIdle(state: LockState, resource: Resource): void {
+export function dropIfIdle(state: MachineState, resource: LiveResource): void {
   const isUsed = resource.holders.size > 0 || resource.queue.size > 0 || resource.barriers.size > 0;
   if (isUsed || (resource.kind === "semaphore" && resource.isSet)) return;
   // The name may already refer to a new record.
@@ -111,11 +111,11 @@ export function dropIfIdle(state: LockState, resource: Resource): void {
  * Returns the part of the resource that the claim holds or requests, or undefined if the claim does not
  * include it.
  */
-export function claimedPartOf(claim: Claim, resource: Resource): ClaimedResource | undefined {
+export function claimedPartOf(claim: Claim, resource: LiveResource): ClaimedResource | undefined {
   return claim.resources.find((claimed) => claimed.resource === resource);
 }
 
-export function isExclusive(claim: Claim, resource: Resource): boolean {
+export function isExclusive(claim: Claim, resource: LiveResource): boolean {
   return claimedPartOf(claim, resource)?.mode === "exclusive";
 }
 
@@ -146,7 +146,7 @@ export function leaveQueue(claim: Claim, claimed: ClaimedResource): boolean {
 }
 
 /** Advances `firstUnpassed` to the next waiter if it points at this claim. */
-export function advanceFirstUnpassed(lock: Lock, claim: Claim): void {
+export function advanceFirstUnpassed(lock: LiveLock, claim: Claim): void {
   if (lock.firstUnpassed === claim) lock.firstUnpassed = lock.queue.after(claim);
 }
 
@@ -171,7 +171,7 @@ export function leaveHolders(claim: Claim, claimed: ClaimedResource): boolean {
 }
 
 /** Returns a session's holds on the resource, in grant order. */
-export function holdsIn(resource: Resource, session: Session): Iterable<Claim> {
+export function holdsIn(resource: LiveResource, session: Session): Iterable<Claim> {
   if (resource.holders.size < 2) return [...resource.holders].filter((holder) => holder.session === session);
   if (resource.holdersOf === undefined) {
     resource.holdersOf = new Map();
@@ -215,7 +215,7 @@ function isAnyoneAhead(claimed: ClaimedResource, claim: Claim): boolean {
   return isBehind && !isJoined(claimed.resource, claim);
 }
 
-function firstExclusive(lock: Lock): Claim {
+function firstExclusive(lock: LiveLock): Claim {
   // All skipped waiters request shared mode, so start the search after them.
   if (lock.firstExclusive === undefined)
     for (const claim of lock.queue.from(present(lock.firstUnpassed, "waiter that was not skipped"))) {
@@ -232,7 +232,7 @@ function firstExclusive(lock: Lock): Claim {
  * blocks the waiters ahead of it. While the claim waits, the result can change from true to false but never
  * back.
  */
-export function isJoined(lock: Lock, { session, terms, enqueuedRevision }: Claim): boolean {
+export function isJoined(lock: LiveLock, { session, terms, enqueuedRevision }: Claim): boolean {
   if (terms.beside === undefined || lock.mode !== "shared") return false;
   for (const { grant } of holdsIn(lock, session))
     return grant !== undefined && grant.revision < enqueuedRevision;

@@ -9,14 +9,14 @@ import { endClaim, isLost } from "./endings.ts";
 import { endDueAround } from "./expiry.ts";
 import { markDeadline } from "./live-claims.ts";
 import type { Outcome } from "./outcomes.ts";
-import { isKey, type LockState, type Touched } from "./records.ts";
+import { isKey, type MachineState, type Touched } from "./records.ts";
 import { addRevoked } from "./revoked.ts";
 
 /**
  * Revokes a claim. A repeated revocation can move the deadline earlier, or assert that the holder has
  * stopped. That assertion is accepted even after the hold has ended.
  */
-export function revoke(state: LockState, command: RevokeCommand, touched: Touched): Outcome {
+export function revoke(state: MachineState, command: RevokeCommand, touched: Touched): Outcome {
   const { claimId, inMs, note, isGone, fence } = command;
   const claim = state.table.claim(claimId);
   // Redis keys are not exposed as claims.
@@ -45,7 +45,7 @@ export function revoke(state: LockState, command: RevokeCommand, touched: Touche
 }
 
 /** Ends one hold's hand-back, on all of its resources. Never affects a live hold. Idempotent. */
-export function endHandBack(state: LockState, command: EndHandBackCommand, touched: Touched): Outcome {
+export function endHandBack(state: MachineState, command: EndHandBackCommand, touched: Touched): Outcome {
   const { name, fence, note } = command;
   const barrier = findBarrier(state, name, fence);
   if (barrier === undefined || barrier.handBackUntil <= state.now) return { kind: "no-hand-back" };

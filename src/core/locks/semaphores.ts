@@ -6,7 +6,7 @@ import { present } from "../../base/assert.ts";
 import type { DeleteSemaphoreCommand, SetSemaphoreCommand } from "./commands.ts";
 import { endClaim } from "./endings.ts";
 import type { Outcome } from "./outcomes.ts";
-import type { LockState, Touched } from "./records.ts";
+import type { MachineState, Touched } from "./records.ts";
 import { claimedPartOf, createSemaphore, resourceRejectionOf } from "./resources.ts";
 
 /**
@@ -14,7 +14,7 @@ import { claimedPartOf, createSemaphore, resourceRejectionOf } from "./resources
  * the queue in the same step. Waiters that request more than the new capacity are rejected. As long as more
  * permits are held than the capacity allows, the free count is negative.
  */
-export function setSemaphore(state: LockState, command: SetSemaphoreCommand, touched: Touched): Outcome {
+export function setSemaphore(state: MachineState, command: SetSemaphoreCommand, touched: Touched): Outcome {
   const { semaphores } = present(state.settings, "settings");
   const { name, capacity } = command;
   const known = state.table.resource(name);
@@ -43,7 +43,7 @@ export function setSemaphore(state: LockState, command: SetSemaphoreCommand, tou
  * that time it behaves like a semaphore created by an acquire.
  */
 export function deleteSemaphore(
-  state: LockState,
+  state: MachineState,
   { name }: DeleteSemaphoreCommand,
   touched: Touched,
 ): Outcome {

@@ -21,7 +21,7 @@ import { addTokenUsage, tokenOfRealm, tokenQuota } from "./quotas.ts";
 import {
   type Claim,
   keysSessionId,
-  type LockState,
+  type MachineState,
   type PlainSession,
   type Session,
   type Touched,
@@ -36,7 +36,7 @@ const pruneBatchMax = 8;
 type SessionLookup = Session | SessionEnded | SessionUnknown;
 
 /** Returns the live session with this ID, or an outcome that explains why there is none. */
-export function findSession(state: LockState, sessionId: string): SessionLookup {
+export function findSession(state: MachineState, sessionId: string): SessionLookup {
   const session = state.sessions.get(sessionId);
   if (session !== undefined) return session;
   const ended = state.tombstones.get(sessionId);
@@ -47,7 +47,7 @@ export function findSession(state: LockState, sessionId: string): SessionLookup 
  * Opens a session. A retried request renews the existing session, as a keepalive would, and returns that
  * session.
  */
-export function openSession(state: LockState, command: OpenSessionCommand, touched: Touched): Outcome {
+export function openSession(state: MachineState, command: OpenSessionCommand, touched: Touched): Outcome {
   const settings = present(state.settings, "settings");
   const found = findSession(state, command.sessionId);
   const isNamedHolder = isNamedHolderSession(state, command.sessionId);
@@ -107,7 +107,7 @@ export function openSession(state: LockState, command: OpenSessionCommand, touch
  * previous lease.
  */
 function reopen(
-  state: LockState,
+  state: MachineState,
   session: Session,
   fresh: Partial<PlainSession> & Pick<Session, "expiresAt">,
 ): Session {
@@ -124,7 +124,7 @@ function reopen(
 }
 
 /** Raises a named holder's TTL to the longest TTL that any of its clients has requested. */
-function extendTtl(state: LockState, session: Session, requestedTtlMs: number): void {
+function extendTtl(state: MachineState, session: Session, requestedTtlMs: number): void {
   const ttlMs = grantedTtlMs(present(state.settings, "settings"), requestedTtlMs);
   if (ttlMs <= session.ttlMs) return;
   countTtl(state, session.ttlMs, -1);
@@ -134,7 +134,7 @@ function extendTtl(state: LockState, session: Session, requestedTtlMs: number): 
 }
 
 /** Migrates each named holder's session to single-owner semantics. Called after the version is raised. */
-export function migrateNamedHolders(state: LockState): void {
+export function migrateNamedHolders(state: MachineState): void {
   for (const session of state.sessionsByRef.values()) {
     if (session.isOneHolder || !isOneHolder(state, session.id)) continue;
     session.isOneHolder = true;
@@ -146,7 +146,7 @@ export function migrateNamedHolders(state: LockState): void {
   }
 }
 
-function isOneHolder(state: LockState, sessionId: string): boolean {
+function isOneHolder(state: MachineState, sessionId: string): boolean {
   return state.version >= oneHolderVersion && isNamedHolderSession(state, sessionId);
 }
 
@@ -154,7 +154,7 @@ function isOneHolder(state: LockState, sessionId: string): boolean {
  * Adds a session that has no claims yet. All sessions are created here so that they share one hidden class in
  * V8.
  */
-export function insertSession(state: LockState, fields: PlainSession): Session {
+export function insertSession(state: MachineState, fields: PlainSession): Session {
   const { id, ref, ttlMs, expiresAt, end } = fields;
   const session: Session = {
     id,
@@ -187,7 +187,7 @@ export function insertSession(state: LockState, fields: PlainSession): Session {
   return session;
 }
 
-function activate(state: LockState, session: Session): void {
+function activate(state: MachineState, session: Session): void {
   const { id, realm, ttlMs, expiresAt } = session;
   state.sessions.set(id, session);
   addTokenUsage(state, realm, "sessions", 1);
@@ -205,7 +205,7 @@ function hasSameOptions(session: Session, command: OpenSessionCommand): boolean 
   );
 }
 
-export function keepAlive(state: LockState, item: KeepAliveItem, touched: Touched): KeepAliveOutcome {
+export function keepAlive(state: MachineState, item: KeepAliveItem, touched: Touched): KeepAliveOutcome {
   endDueOf(state, item.sessionId, touched);
   const session = findSession(state, item.sessionId);
   if ("kind" in session) return session;
@@ -229,14 +229,14 @@ export function keepAlive(state: LockState, item: KeepAliveItem, touched: Touche
 }
 
 /** Extends the lease to a full TTL from now, never shortening it, and refills the grace budget. */
-function renew(state: LockState, session: Session): void {
+function renew(state: MachineState, session: Session): void {
   session.expiresAt = Math.max(session.expiresAt, state.now + session.ttlMs);
   session.graceLeftMs = session.ttlMs;
   session.lastRenewal = state.revision;
 }
 
 /** Closes a session cleanly, without lock-delays. Idempotent. */
-export function closeSession(state: LockState, command: CloseSessionCommand, touched: Touched): Outcome {
+export function closeSession(state: MachineState, command: CloseSessionCommand, touched: Touched): Outcome {
   const { sessionId, createdWallMs } = command;
   const session = findSession(state, sessionId);
   const found = "kind" in session && session.kind === "session-ended" ? session.session : session;
@@ -266,7 +266,7 @@ export function closeSession(state: LockState, command: CloseSessionCommand, tou
  * none of the holder's processes is still working.
  */
 function acknowledgeAll(
-  state: LockState,
+  state: MachineState,
   session: Session,
   unseenEnds: readonly Claim[],
   touched: Touched,
@@ -283,7 +283,7 @@ function acknowledgeAll(
  * The session that holds the Redis keys cannot be killed, even during a restore. As in a restored Redis
  * server, keys disappear only when they expire or a client deletes them.
  */
-export function killSession(state: LockState, command: KillCommand, touched: Touched): Outcome {
+export function killSession(state: MachineState, command: KillCommand, touched: Touched): Outcome {
   const known = state.sessionsByRef.get(command.sessionRef);
   const found =
     known === undefined || known.id === keysSessionId
@@ -316,7 +316,7 @@ export function killSession(state: LockState, command: KillCommand, touched: Tou
  * Cancels the hand-backs for holds that were lost when the session ended. For a named holder, also cancels
  * the hand-backs for holds that were lost earlier.
  */
-function endHandBacks(state: LockState, { claims }: Session, touched: Touched): void {
+function endHandBacks(state: MachineState, { claims }: Session, touched: Touched): void {
   for (const claim of claims.ended()) {
     const { handBackUntil = 0 } = state.barriers.get(claim.grant?.fence ?? 0) ?? {};
     if (handBackUntil > 0) acknowledgeEnd(state, claim, touched);
@@ -324,7 +324,7 @@ function endHandBacks(state: LockState, { claims }: Session, touched: Touched): 
 }
 
 /** Removes expired tombstones. If there are too many tombstones, also removes the oldest ones. */
-export function pruneTombstones(state: LockState): void {
+export function pruneTombstones(state: MachineState): void {
   const { tombstoneMs, tombstones, sweepBudget } = present(state.settings, "settings");
   for (let pruned = 0; ; pruned++) {
     const session = state.ended.first();

@@ -4,10 +4,10 @@
  * §5.
  */
 import { FreeSlots } from "./free-slots.ts";
-import type { ClaimedPermits, ClaimedResource, Semaphore } from "./records.ts";
+import type { ClaimedPermits, ClaimedResource, LiveSemaphore } from "./records.ts";
 
 /** Returns the slots in use by the semaphore's holds and barriers. */
-export function slotsOf(semaphore: Semaphore): readonly number[] {
+export function slotsOf(semaphore: LiveSemaphore): readonly number[] {
   return [...semaphore.holders, ...semaphore.barriers].flatMap(({ resources }) =>
     resources.flatMap((claimed) =>
       claimed.resource === semaphore && claimed.mode === "permits" ? (claimed.slots ?? []) : [],

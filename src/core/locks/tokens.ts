@@ -5,12 +5,12 @@
  */
 import type { SetTokenCommand } from "./commands.ts";
 import type { Outcome } from "./outcomes.ts";
-import type { LockState } from "./records.ts";
+import type { MachineState } from "./records.ts";
 
 const tokensMax = 1_000;
 
 /** Creates or updates a token. An existing token keeps its secret unless `isNewSecret` is set. */
-export function setToken(state: LockState, command: SetTokenCommand): Outcome {
+export function setToken(state: MachineState, command: SetTokenCommand): Outcome {
   const { name, grants, expiresWallMs, sessionsMax, claimsMax } = command;
   const known = state.tokens.get(name);
   if (known === undefined && state.tokens.size >= tokensMax)
@@ -37,7 +37,7 @@ export function setToken(state: LockState, command: SetTokenCommand): Outcome {
   return { kind: "token", token, created: known === undefined };
 }
 
-export function deleteToken(state: LockState, name: string): Outcome {
+export function deleteToken(state: MachineState, name: string): Outcome {
   if (!state.tokens.has(name)) return { kind: "token-unknown", name };
   const remaining = new Map(state.tokens);
   remaining.delete(name);

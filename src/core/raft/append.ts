@@ -9,7 +9,7 @@ import { markTruncated, markUnwritten } from "./durability.ts";
 import { appendVerified, chainAt, lastIndex, lastIndexWithin, termAt, truncateFrom } from "./log.ts";
 import { maybeAdoptConfiguration, truncateConfigurations } from "./membership.ts";
 import { type RaftState, send, trace } from "./state.ts";
-import type { AppendRequest, Echo, Entry, Heartbeat, LogIndex, MemberId, Term } from "./types.ts";
+import type { AppendRequest, Echo, Entry, Heartbeat, LogIndex, MemberId, RaftTerm } from "./types.ts";
 
 /** Handles AppendEntries. The caller has already made this member a follower of `from` in this term. */
 export function handleAppend(state: RaftState, from: MemberId, request: AppendRequest): void {
@@ -24,7 +24,7 @@ export function handleAppend(state: RaftState, from: MemberId, request: AppendRe
   if (termAt(state.log, prevLogIndex) !== request.prevLogTerm) {
     // The hint is the last index at which the two logs could match.
     const hintIndex = lastIndexWithin(state.log, prevLogIndex, request.prevLogTerm);
-    const hintTerm = termAt(state.log, hintIndex) as Term;
+    const hintTerm = termAt(state.log, hintIndex) as RaftTerm;
     send(state, from, {
       kind: "append-response",
       term,

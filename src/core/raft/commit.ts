@@ -9,7 +9,7 @@ import { bytesInMemory, lastIndex, termAt } from "./log.ts";
 import { updateWasMember } from "./membership.ts";
 import { progressOf, recordQuorumProgress } from "./progress.ts";
 import { isLeading, type LeaderState, type RaftState, trace } from "./state.ts";
-import type { LogIndex, Term } from "./types.ts";
+import type { LogIndex, RaftTerm } from "./types.ts";
 
 /**
  * Advances commitIndex if a quorum has replicated more entries. Called when a follower or the leader's own
@@ -41,6 +41,6 @@ export function advanceCommit(state: RaftState, index: LogIndex): void {
   state.commitIndex = index;
   updateWasMember(state);
   if (state.config.traceReplication) {
-    trace(state, { kind: "commit", index, term: termAt(state.log, index) as Term });
+    trace(state, { kind: "commit", index, term: termAt(state.log, index) as RaftTerm });
   }
 }

@@ -32,7 +32,14 @@ import { isConfigurationCommitted, newestConfiguration } from "./membership.ts";
 import { isReachable, progressOf } from "./progress.ts";
 import { isLeading, type LeaderState, type RaftState, resetElectionTimer, send } from "./state.ts";
 import { bestTarget } from "./transfer.ts";
-import type { Addresses, ChangeRejection, ChangeResult, Configuration, LogIndex, MemberId } from "./types.ts";
+import type {
+  AddressesByMember,
+  ChangeRejection,
+  ChangeResult,
+  Configuration,
+  LogIndex,
+  MemberId,
+} from "./types.ts";
 
 /**
  * Starts a membership change to `targetVoters`. The request is rejected unless `expected` is the index of the
@@ -46,7 +53,7 @@ export function changeMembers(
   state: RaftState,
   targetVoters: readonly MemberId[],
   expected: LogIndex,
-  addresses: Addresses | undefined = state.configuration.addresses,
+  addresses: AddressesByMember | undefined = state.configuration.addresses,
 ): ChangeResult {
   if (!isLeading(state)) return { kind: "not-leader", leader: state.leader };
   const reason = changeRejectionOf(state, targetVoters, expected, addresses);
@@ -70,7 +77,7 @@ export function changeRejectionOf(
   state: RaftState,
   targetVoters: readonly MemberId[],
   expected: LogIndex,
-  addresses: Addresses | undefined = state.configuration.addresses,
+  addresses: AddressesByMember | undefined = state.configuration.addresses,
 ): ChangeRejection | undefined {
   const { configuration } = state;
   if (targetVoters.length === 0) return "nobody";

@@ -9,7 +9,14 @@
 import { assert } from "../../base/assert.ts";
 import { compareStrings } from "../../base/order.ts";
 import type { RaftConfig } from "./options.ts";
-import type { Addresses, Configuration, ConfigurationAt, Entry, MemberAddresses, MemberId } from "./types.ts";
+import type {
+  AddressesByMember,
+  Configuration,
+  ConfigurationAt,
+  Entry,
+  MemberAddresses,
+  MemberId,
+} from "./types.ts";
 
 /** Maximum number of voters. The cluster file has the same limit (`membersMax`). */
 export const votersMax = 15;
@@ -21,7 +28,10 @@ export const votersMax = 15;
 export const noMembers: Configuration = { voters: [], outgoing: [], wished: [] };
 
 /** Creates a stable configuration. */
-export function createConfiguration(voters: readonly MemberId[], addresses?: Addresses): Configuration {
+export function createConfiguration(
+  voters: readonly MemberId[],
+  addresses?: AddressesByMember,
+): Configuration {
   return normalize({ voters: sorted(voters), outgoing: [], wished: [], addresses });
 }
 
@@ -32,7 +42,7 @@ export function createConfiguration(voters: readonly MemberId[], addresses?: Add
 export function withTargetVoters(
   { voters }: Configuration,
   targetVoters: readonly MemberId[],
-  addresses?: Addresses,
+  addresses?: AddressesByMember,
 ): Configuration {
   return normalize({ voters, outgoing: [], wished: sorted(targetVoters), addresses });
 }
@@ -41,7 +51,7 @@ export function withTargetVoters(
 export function jointOf(
   { voters }: Configuration,
   targetVoters: readonly MemberId[],
-  addresses?: Addresses,
+  addresses?: AddressesByMember,
 ): Configuration {
   return normalize({ voters: sorted(targetVoters), outgoing: voters, wished: [], addresses });
 }
@@ -62,7 +72,7 @@ function normalize({ addresses, ...members }: Configuration): Configuration {
 
 function addressEntriesOf(
   { voters, outgoing, wished }: Configuration,
-  addresses: Addresses,
+  addresses: AddressesByMember,
 ): readonly [MemberId, MemberAddresses][] {
   return sorted([...new Set([...voters, ...outgoing, ...wished])]).flatMap((member) => {
     const address = addressOf({ addresses }, member);
@@ -82,7 +92,10 @@ export function addressOf(
 }
 
 /** Returns true if `addresses` matches the configuration's addresses for all of its members. */
-export function isSameAddresses(configuration: Configuration, addresses: Addresses | undefined): boolean {
+export function isSameAddresses(
+  configuration: Configuration,
+  addresses: AddressesByMember | undefined,
+): boolean {
   return replicasOf(configuration).every((member) => {
     const [a, b] = [addressOf(configuration, member), addressOf({ addresses }, member)];
     return a?.peer === b?.peer && a?.http === b?.http;
@@ -256,7 +269,7 @@ export function readConfiguration(data: Uint8Array): Configuration | string {
 
 const addressLengthMax = 300;
 
-export function isAddresses(value: unknown): value is Addresses {
+export function isAddresses(value: unknown): value is AddressesByMember {
   if (typeof value !== "object" || value === null || Array.isArray(value)) return false;
   const entries: readonly unknown[] = Object.values(value);
   return entries.every((address) => {

@@ -27,11 +27,11 @@ import { quorumReached } from "./configuration.ts";
 import { lastIndex, lastTerm, termAt } from "./log.ts";
 import { newestConfiguration } from "./membership.ts";
 import { isLeading, type LeaderState, promisedIndex, type RaftState } from "./state.ts";
-import type { ConfigurationAt, LogIndex, MemberId, Role, Term } from "./types.ts";
+import type { ConfigurationAt, LogIndex, MemberId, RaftTerm, Role } from "./types.ts";
 
 /** Values captured before an input, for comparison with the state after it. */
 export interface InvariantBaseline {
-  currentTerm: Term;
+  currentTerm: RaftTerm;
   votedFor: MemberId | undefined;
   termLeader: MemberId | undefined;
   role: Role;

@@ -5,7 +5,7 @@
 import { assert, present } from "../../base/assert.ts";
 import { chainOf, retainedAt } from "./chain.ts";
 import { EntryList } from "./entry-list.ts";
-import type { Entry, EntryKind, LogBoundary, LogIndex, Term } from "./types.ts";
+import type { Entry, EntryKind, LogBoundary, LogIndex, RaftTerm } from "./types.ts";
 
 export interface RaftLog {
   /**
@@ -35,7 +35,7 @@ function lastOf(log: RaftLog): LogBoundary {
   return log.entries.last ?? log.boundary;
 }
 
-export function lastTerm(log: RaftLog): Term {
+export function lastTerm(log: RaftLog): RaftTerm {
   return lastOf(log).term;
 }
 
@@ -44,7 +44,7 @@ export function lastTime(log: RaftLog): number {
   return lastOf(log).time;
 }
 
-export function termAt(log: RaftLog, index: LogIndex): Term | undefined {
+export function termAt(log: RaftLog, index: LogIndex): RaftTerm | undefined {
   return retainedAt(log, index)?.term;
 }
 
@@ -78,7 +78,12 @@ export function bytesInMemory(log: RaftLog, after: LogIndex, to: LogIndex): numb
 /** Creates the next entry and appends it. */
 export function appendNew(
   log: RaftLog,
-  fields: { readonly term: Term; readonly time: number; readonly kind: EntryKind; readonly data: Uint8Array },
+  fields: {
+    readonly term: RaftTerm;
+    readonly time: number;
+    readonly kind: EntryKind;
+    readonly data: Uint8Array;
+  },
 ): Entry {
   const last = lastOf(log);
   const { term, time, kind, data } = fields;
@@ -155,9 +160,9 @@ export function slice(log: RaftLog, from: LogIndex, to: LogIndex, bytesMax: numb
  * Returns the last point at which two logs could match. That is the highest retained index, up to `index`,
  * with a term of at most `term`.
  */
-export function lastIndexWithin(log: RaftLog, index: LogIndex, term: Term): LogIndex {
+export function lastIndexWithin(log: RaftLog, index: LogIndex, term: RaftTerm): LogIndex {
   let probe = Math.min(index, lastIndex(log));
-  while (probe > log.boundary.index && (termAt(log, probe) as Term) > term) probe--;
+  while (probe > log.boundary.index && (termAt(log, probe) as RaftTerm) > term) probe--;
   return probe;
 }
 
@@ -165,7 +170,7 @@ export function lastIndexWithin(log: RaftLog, index: LogIndex, term: Term): LogI
  * Returns true if a log ending at (lastLogTerm, lastLogIndex) is at least as up-to-date as this one
  * (Raft §3.6.1).
  */
-export function isUpToDate(log: RaftLog, lastLogIndex: LogIndex, lastLogTerm: Term): boolean {
+export function isUpToDate(log: RaftLog, lastLogIndex: LogIndex, lastLogTerm: RaftTerm): boolean {
   const ownTerm = lastTerm(log);
   return lastLogTerm > ownTerm || (lastLogTerm === ownTerm && lastLogIndex >= lastIndex(log));
 }

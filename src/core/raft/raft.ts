@@ -66,7 +66,7 @@ import { type FollowerStatus, followersOf, knownLeader, type RaftStatus, statusO
 import { handleRanks, maybeStepAside } from "./step-aside.ts";
 import { maybeAbortTransfer, maybeFinishTransfer, startTransfer, type TransferResult } from "./transfer.ts";
 import type {
-  Addresses,
+  AddressesByMember,
   ChangeRejection,
   ChangeResult,
   ConfigurationAt,
@@ -77,8 +77,8 @@ import type {
   Message,
   ProposeResult,
   RaftOutput,
+  RaftTerm,
   Role,
-  Term,
 } from "./types.ts";
 
 /**
@@ -133,14 +133,14 @@ function step(state: RaftState, from: MemberId, message: Message): void {
  * Converts to follower and returns true if a response has a higher term. The caller then ignores the rest of
  * the response.
  */
-function maybeAdoptTerm(state: RaftState, term: Term): boolean {
+function maybeAdoptTerm(state: RaftState, term: RaftTerm): boolean {
   if (term <= state.currentTerm) return false;
   becomeFollower(state, term, undefined, "higher term in a response");
   resetElectionTimer(state);
   return true;
 }
 
-function followLeader(state: RaftState, leader: MemberId, term: Term): void {
+function followLeader(state: RaftState, leader: MemberId, term: RaftTerm): void {
   assert(state.role !== "leader" || term > state.currentTerm, "two leaders in one term", { leader, term });
   becomeFollower(state, term, leader, "message from the leader");
   resetElectionTimer(state);
@@ -238,7 +238,11 @@ export class Raft {
    * Starts a membership change to `targetVoters` with these addresses, provided `expected` is the index of
    * the latest configuration.
    */
-  changeMembers(targetVoters: readonly MemberId[], expected: LogIndex, addresses?: Addresses): ChangeResult {
+  changeMembers(
+    targetVoters: readonly MemberId[],
+    expected: LogIndex,
+    addresses?: AddressesByMember,
+  ): ChangeResult {
     return this.#guarded(() => changeMembers(this.#state, targetVoters, expected, addresses));
   }
 
@@ -249,7 +253,7 @@ export class Raft {
   mayChangeMembers(
     targetVoters: readonly MemberId[],
     expected: LogIndex,
-    addresses?: Addresses,
+    addresses?: AddressesByMember,
   ): ChangeRejection | undefined {
     return changeRejectionOf(this.#state, targetVoters, expected, addresses);
   }
@@ -392,7 +396,7 @@ export class Raft {
     return this.#state.role;
   }
 
-  get currentTerm(): Term {
+  get currentTerm(): RaftTerm {
     return this.#state.currentTerm;
   }
 

@@ -1,6 +1,6 @@
 /**
  * Fitness to lead. The host ranks the members: 0 is fit, and higher is worse. An outranked member campaigns
- * later, loses a tie (`tie-break.ts`), is a transfer's last choice (`transfer.ts`), and steps aside if it leads
+ * later, loses a tie (`shouldWithdraw`), is a transfer's last choice (`transfer.ts`), and steps aside if it leads
  * (`step-aside.ts`).
  *
  * No vote depends on a rank, so wrong or conflicting ranks cannot affect safety, and a member that alone can

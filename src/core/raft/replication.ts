@@ -17,7 +17,7 @@ import type {
   LogBoundary,
   LogIndex,
   MemberId,
-  Term,
+  RaftTerm,
 } from "./types.ts";
 
 /**
@@ -85,7 +85,7 @@ function sendAppend(state: LeaderState, follower: MemberId, entries: readonly En
     kind: "append",
     term: state.currentTerm,
     prevLogIndex,
-    prevLogTerm: termAt(state.log, prevLogIndex) as Term,
+    prevLogTerm: termAt(state.log, prevLogIndex) as RaftTerm,
     prevLogChain: chainAt(state.log, prevLogIndex),
     entries,
     leaderCommit: state.commitIndex,
@@ -167,7 +167,7 @@ function handleMismatch(
   state: LeaderState,
   from: MemberId,
   progress: Progress,
-  result: { readonly prevLogIndex: LogIndex; readonly hintIndex: LogIndex; readonly hintTerm: Term },
+  result: { readonly prevLogIndex: LogIndex; readonly hintIndex: LogIndex; readonly hintTerm: RaftTerm },
 ): void {
   // This is a response to an append sent before the snapshot offer.
   if (progress.mode === "snapshot") return;

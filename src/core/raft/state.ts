@@ -21,9 +21,9 @@ import type {
   MemberId,
   Message,
   PreVoteRequest,
+  RaftTerm,
   Role,
   SnapshotStep,
-  Term,
   TraceEvent,
   VoteRequest,
 } from "./types.ts";
@@ -41,7 +41,7 @@ export interface RaftState extends PersistentState, VolatileState, DiskState, Ne
  * (Raft §3.8).
  */
 interface PersistentState {
-  currentTerm: Term;
+  currentTerm: RaftTerm;
   /** Invariant: changes at most once per term, from undefined (E2). */
   votedFor: MemberId | undefined;
   readonly log: RaftLog;
@@ -96,7 +96,7 @@ interface VolatileState {
   /** Vote responses in the current campaign, keyed by member ID so that duplicates count once (E3). */
   votes: Map<MemberId, boolean>;
   campaignHint: LeaderLostHint | undefined;
-  /** True if this member has withdrawn for a rival, and has seen no new term or leader since (`tie-break.ts`). */
+  /** True if this member has withdrawn for a rival, and has seen no new term or leader since (`shouldWithdraw`). */
   hasWithdrawn: boolean;
   deferred: DeferredRequest[];
 
@@ -449,7 +449,7 @@ function mergeMatched(message: Message, { message: older }: Envelope): Message {
  * for a write are dropped too, because peers ignore responses from older terms, and the entries that they
  * acknowledge may be truncated before being written.
  */
-export function adoptTerm(state: RaftState, term: Term): void {
+export function adoptTerm(state: RaftState, term: RaftTerm): void {
   assert(term > state.currentTerm, "currentTerm must increase", { from: state.currentTerm, to: term });
   state.currentTerm = term;
   state.votedFor = undefined;

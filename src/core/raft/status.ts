@@ -2,12 +2,12 @@
 import { lastIndex } from "./log.ts";
 import { newestConfiguration } from "./membership.ts";
 import type { RaftState } from "./state.ts";
-import type { ConfigurationAt, LogIndex, MemberId, Role, Term } from "./types.ts";
+import type { ConfigurationAt, LogIndex, MemberId, RaftTerm, Role } from "./types.ts";
 
 /** A member's Raft status. */
 export interface RaftStatus {
   readonly role: Role;
-  readonly currentTerm: Term;
+  readonly currentTerm: RaftTerm;
   readonly votedFor: MemberId | undefined;
   readonly leader: MemberId | undefined;
   readonly commitIndex: LogIndex;

@@ -6,7 +6,7 @@
 /**
  * Election term. Starts at 0, and each election increments it. Every number in this folder is a safe integer.
  */
-export type Term = number;
+export type RaftTerm = number;
 /** Log index, starting at 1. 0 means "before the first entry". */
 export type LogIndex = number;
 /** `name@incarnation`. A node that loses its data and returns under its old name is a different member. */
@@ -18,7 +18,7 @@ export type MemberId = string;
  */
 export interface Entry {
   readonly index: LogIndex;
-  readonly term: Term;
+  readonly term: RaftTerm;
   readonly time: number;
   /**
    * `noop`: the empty entry that a leader appends at the start of its term. `command`: opaque bytes for the
@@ -35,7 +35,7 @@ export interface Entry {
  */
 export interface LogBoundary {
   readonly index: LogIndex;
-  readonly term: Term;
+  readonly term: RaftTerm;
   readonly time: number;
   readonly chain: number;
 }
@@ -46,7 +46,7 @@ export type EntryKind = "noop" | "command" | "configuration";
  * currentTerm and votedFor. Both must be durable before the member sends a message in that term (Raft §3.8).
  */
 export interface HardState {
-  readonly currentTerm: Term;
+  readonly currentTerm: RaftTerm;
   readonly votedFor: MemberId | undefined;
 }
 
@@ -63,11 +63,11 @@ export interface Configuration {
   /**
    * The members' addresses, if a membership change provided any. The core stores them but never uses them.
    */
-  readonly addresses?: Addresses | undefined;
+  readonly addresses?: AddressesByMember | undefined;
 }
 
 /** Addresses by member ID. A member's address can change, but its ID cannot. */
-export type Addresses = Readonly<Record<MemberId, MemberAddresses>>;
+export type AddressesByMember = Readonly<Record<MemberId, MemberAddresses>>;
 
 /** A member's peer and client addresses, each a `host:port` string of 1 to 300 characters. */
 export interface MemberAddresses {
@@ -90,7 +90,7 @@ export type LeaderLossCause = "leader-lost" | "leader-silent";
  */
 export interface LeaderLostHint {
   readonly leader: MemberId;
-  readonly term: Term;
+  readonly term: RaftTerm;
 }
 
 /**
@@ -123,11 +123,11 @@ export type Message =
 export interface PreVoteRequest {
   readonly kind: "pre-vote";
   /** The sender's current term. */
-  readonly term: Term;
+  readonly term: RaftTerm;
   /** The term in which the sender would campaign. */
-  readonly nextTerm: Term;
+  readonly nextTerm: RaftTerm;
   readonly lastLogIndex: LogIndex;
-  readonly lastLogTerm: Term;
+  readonly lastLogTerm: RaftTerm;
   readonly hint: LeaderLostHint | undefined;
 }
 
@@ -137,17 +137,17 @@ export interface PreVoteResponse {
    * The responder's current term. The pre-candidate adopts this term if it is higher than its own (etcd
    * #8243).
    */
-  readonly term: Term;
-  readonly nextTerm: Term;
+  readonly term: RaftTerm;
+  readonly nextTerm: RaftTerm;
   readonly granted: boolean;
 }
 
 /** RequestVote (Raft §3.4). */
 export interface VoteRequest {
   readonly kind: "vote";
-  readonly term: Term;
+  readonly term: RaftTerm;
   readonly lastLogIndex: LogIndex;
-  readonly lastLogTerm: Term;
+  readonly lastLogTerm: RaftTerm;
   /**
    * True if a leadership transfer triggered this election. Voters then grant their votes even if they have
    * recently heard from the leader (Raft §3.10).
@@ -158,16 +158,16 @@ export interface VoteRequest {
 
 export interface VoteResponse {
   readonly kind: "vote-response";
-  readonly term: Term;
+  readonly term: RaftTerm;
   readonly granted: boolean;
 }
 
 /** AppendEntries (Raft §3.5). `entries` is contiguous, starts at prevLogIndex + 1, and may be empty. */
 export interface AppendRequest {
   readonly kind: "append";
-  readonly term: Term;
+  readonly term: RaftTerm;
   readonly prevLogIndex: LogIndex;
-  readonly prevLogTerm: Term;
+  readonly prevLogTerm: RaftTerm;
   readonly prevLogChain: number;
   readonly entries: readonly Entry[];
   readonly leaderCommit: LogIndex;
@@ -176,7 +176,7 @@ export interface AppendRequest {
 
 export interface AppendResponse {
   readonly kind: "append-response";
-  readonly term: Term;
+  readonly term: RaftTerm;
   readonly result:
     | { readonly kind: "matched"; readonly matchIndex: LogIndex }
     /**
@@ -187,7 +187,7 @@ export interface AppendResponse {
         readonly kind: "mismatch";
         readonly prevLogIndex: LogIndex;
         readonly hintIndex: LogIndex;
-        readonly hintTerm: Term;
+        readonly hintTerm: RaftTerm;
       };
   readonly echo: Echo;
 }
@@ -200,7 +200,7 @@ export interface AppendResponse {
  */
 export interface SnapshotOffer {
   readonly kind: "snapshot-offer";
-  readonly term: Term;
+  readonly term: RaftTerm;
   readonly last: LogBoundary;
   readonly echo: Echo;
 }
@@ -208,7 +208,7 @@ export interface SnapshotOffer {
 /** Resets the follower's election timer, carries the commit index, and confirms read rounds. */
 export interface Heartbeat {
   readonly kind: "heartbeat";
-  readonly term: Term;
+  readonly term: RaftTerm;
   /** Never exceeds this follower's matchIndex. */
   readonly leaderCommit: LogIndex;
   readonly echo: Echo;
@@ -221,7 +221,7 @@ export interface Heartbeat {
 
 export interface HeartbeatResponse {
   readonly kind: "heartbeat-response";
-  readonly term: Term;
+  readonly term: RaftTerm;
   readonly echo: Echo;
 }
 
@@ -232,13 +232,13 @@ export interface HeartbeatResponse {
  */
 interface TermOver {
   readonly kind: "term-over";
-  readonly term: Term;
+  readonly term: RaftTerm;
 }
 
 /** TimeoutNow: the leader is transferring leadership, and the receiver campaigns immediately (Raft §3.10). */
 interface TimeoutNow {
   readonly kind: "timeout-now";
-  readonly term: Term;
+  readonly term: RaftTerm;
 }
 
 export interface Envelope {
@@ -337,28 +337,28 @@ export type TraceEvent =
   | {
       readonly kind: "role";
       readonly role: Role;
-      readonly term: Term;
+      readonly term: RaftTerm;
       readonly leader: MemberId | undefined;
       readonly reason: string;
     }
   | {
       readonly kind: "campaign";
       readonly phase: "pre-vote" | "vote";
-      readonly term: Term;
+      readonly term: RaftTerm;
       readonly reason: string;
     }
   | {
       readonly kind: "vote";
       readonly phase: "pre-vote" | "vote";
-      readonly term: Term;
+      readonly term: RaftTerm;
       readonly candidate: MemberId;
       readonly granted: boolean;
       readonly reason: string;
     }
-  | { readonly kind: "append"; readonly from: LogIndex; readonly to: LogIndex; readonly term: Term }
+  | { readonly kind: "append"; readonly from: LogIndex; readonly to: LogIndex; readonly term: RaftTerm }
   | { readonly kind: "truncate"; readonly from: LogIndex; readonly to: LogIndex }
   | { readonly kind: "mismatch"; readonly member: MemberId; readonly next: LogIndex }
-  | { readonly kind: "commit"; readonly index: LogIndex; readonly term: Term }
+  | { readonly kind: "commit"; readonly index: LogIndex; readonly term: RaftTerm }
   /** The log now starts after `boundary`, and the latest snapshot includes everything up to `snapshot`. */
   | { readonly kind: "compact"; readonly boundary: LogIndex; readonly snapshot: LogIndex }
   /** The follower needs compacted entries, so it is offered the snapshot. */
@@ -372,7 +372,7 @@ export type TraceEvent =
   | { readonly kind: "transfer"; readonly target: MemberId; readonly result: "started" | "sent" | "aborted" }
   /** The leader has started a transfer, because `target` is fitter to lead. */
   | { readonly kind: "leader-unfit"; readonly target: MemberId }
-  | { readonly kind: LeaderLossCause; readonly leader: MemberId; readonly term: Term };
+  | { readonly kind: LeaderLossCause; readonly leader: MemberId; readonly term: RaftTerm };
 
 /** The result of a membership change request (`conf-change.ts`). */
 export type ChangeResult =
@@ -380,7 +380,7 @@ export type ChangeResult =
    * The entry at `index` starts the change. Whichever member is the leader takes the remaining steps
    * automatically.
    */
-  | { readonly kind: "accepted"; readonly index: LogIndex; readonly term: Term }
+  | { readonly kind: "accepted"; readonly index: LogIndex; readonly term: RaftTerm }
   | { readonly kind: "not-leader"; readonly leader: MemberId | undefined }
   | { readonly kind: "refused"; readonly reason: ChangeRejection };
 
@@ -409,7 +409,7 @@ export type ChangeRejection =
   | "twice";
 
 export type ProposeResult =
-  | { readonly kind: "accepted"; readonly index: LogIndex; readonly term: Term }
+  | { readonly kind: "accepted"; readonly index: LogIndex; readonly term: RaftTerm }
   | { readonly kind: "not-leader"; readonly leader: MemberId | undefined }
   /** A leadership transfer is in progress. The next leader will accept proposals. */
   | { readonly kind: "transferring" }

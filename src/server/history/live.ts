@@ -1,6 +1,6 @@
 /** Finds the claims that have not ended, in the node's applied state. */
 import { type Scan, stepItems } from "../../base/scan.ts";
-import type { Claim, ReadableState, Resource } from "../../core/locks/records.ts";
+import type { Claim, LiveResource, ReadableState } from "../../core/locks/records.ts";
 import type { HistoryQuery, LiveClaims, LiveRecord, Present } from "./contract.ts";
 import { isMatchUntil } from "./reading.ts";
 import { liveRecordOf } from "./records.ts";
@@ -46,7 +46,7 @@ function* scanClaims(
   visit: (claim: Claim) => void,
 ): Scan {
   let work = 0;
-  function* scanResources(all: Iterable<Resource | undefined>, waitersMin: number): Scan {
+  function* scanResources(all: Iterable<LiveResource | undefined>, waitersMin: number): Scan {
     for (const resource of all) {
       if (resource !== undefined && resource.queue.size >= waitersMin && isWanted(resource.name))
         for (const claim of [...resource.holders, ...resource.queue]) {

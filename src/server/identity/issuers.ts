@@ -2,18 +2,19 @@
  * The issuers that a node trusts. Their public keys are cached in the data directory, so that a node that
  * restarts during an issuer's outage still accepts the JWTs of current holders.
  */
-import { readFileSync } from "node:fs";
+import { createReadStream, readFileSync } from "node:fs";
+import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { errorMessageOf } from "../../base/error-message.ts";
 import type { Logger } from "../../base/logger.ts";
 import type { KeysMessage } from "../../core/codec/message.ts";
 import type { IssuerConfig } from "../config/types.ts";
+import { getJson, readJson } from "../outbound.ts";
 import { replaceFileAsync } from "../storage/files.ts";
 import type { IssuerStatus, JwtVerdict, JwtVerifier, SendKeys } from "./contract.ts";
-import { fetchKeys } from "./fetch-keys.ts";
 import { Issuer, type IssuerHost } from "./issuer.ts";
 import { decodeKeySet, encodeKeySet, type KeySet, noKeys } from "./key-set.ts";
-import { isLive } from "./keys.ts";
+import { isJsonObject, isLive, parseJwks, type SigningKey } from "./keys.ts";
 import { verifyJwt } from "./verify.ts";
 
 /** The contents of `issuer-keys.json`: the keys by issuer URL. */
@@ -135,5 +136,43 @@ export class Issuers implements JwtVerifier {
       const text = `cannot write ${this.#file}: ${errorMessageOf(error)}. After a restart, the keys must be fetched again`;
       this.#log("warn", "issuer-failed", { text });
     }
+  }
+}
+
+/**
+ * Fetches an issuer's JWKS: from a file, from a URL, or by OpenID Connect Discovery. Uses only HTTPS, follows
+ * no redirects, and bounds the size of each document. The caller's signal bounds the time.
+ */
+export async function fetchKeys(issuer: IssuerConfig, signal: AbortSignal): Promise<readonly SigningKey[]> {
+  const { file, url } = issuer.keys;
+  if (file !== undefined) return parseJwks(await readJson(createReadStream(file), signal));
+  return parseJwks(await getDocument(url ?? (await discoverKeysUrl(issuer, signal)), issuer, signal));
+}
+
+/** Follows OpenID Connect Discovery 1.0, section 4. */
+async function discoverKeysUrl(issuer: IssuerConfig, signal: AbortSignal): Promise<string> {
+  const url = `${issuer.url.replace(/\/$/, "")}/.well-known/openid-configuration`;
+  const document = await getDocument(url, issuer, signal);
+  const { issuer: named, jwks_uri: keysUrl } = isJsonObject(document)
+    ? document
+    : ({} as Record<string, unknown>);
+  if (named !== issuer.url) throw new Error(`${url} names another issuer`);
+  if (typeof keysUrl === "string" && /^https:\/\/[!-~]{1,2048}$/.test(keysUrl)) return keysUrl;
+  throw new Error(`${url} has no https:// jwks_uri`);
+}
+
+async function getDocument(url: string, { keys }: IssuerConfig, signal: AbortSignal): Promise<unknown> {
+  // Read both files every time, because Kubernetes rotates them.
+  const ca = keys.ca === undefined ? undefined : await readFile(keys.ca, { encoding: "utf8", signal });
+  const bearer = keys.tokenFile && (await readFile(keys.tokenFile, { encoding: "utf8", signal })).trim();
+  const headers = {
+    accept: "application/json, application/jwk-set+json",
+    ...(bearer && { authorization: `Bearer ${bearer}` }),
+  };
+  try {
+    // `Issuer` schedules the later retries.
+    return await getJson(new URL(url), { ca, headers, signal, attemptsMax: 2 });
+  } catch (error) {
+    throw new Error(`GET ${url}: ${errorMessageOf(error)}`, { cause: error });
   }
 }

@@ -10,7 +10,7 @@ import {
   type ClaimChange,
   type ClaimEndReason,
   countSessions,
-  type LockState,
+  type MachineState,
   type SessionEndReason,
 } from "../../core/locks/records.ts";
 import type { Distribution } from "./distribution.ts";
@@ -91,7 +91,7 @@ export class AppliedCounts {
     { index, term }: AppliedEntryId,
     outcome: Outcome,
     changes: readonly ClaimChange[],
-    state: Readonly<LockState>,
+    state: Readonly<MachineState>,
   ): void {
     const before = this.#sessions;
     const after = countSessions(state);

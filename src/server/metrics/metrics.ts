@@ -7,9 +7,15 @@ import { type PerformanceEntry, PerformanceObserver, performance } from "node:pe
 import { Counter, Gauge, type Metric, Registry } from "prom-client";
 import { errorCodes } from "../../api/errors.ts";
 import { memberProblemCodes, rankFor } from "../../base/member-problems.ts";
-import { type JobStatus, jobStateOf, jobStates } from "../../core/locks/job-state.ts";
+import {
+  isOverdue,
+  type JobStatus,
+  jobStateOf,
+  jobStates,
+  runningSinceOf,
+} from "../../core/locks/job-state.ts";
 import type { Outcome } from "../../core/locks/outcomes.ts";
-import type { ClaimChange, LockState } from "../../core/locks/records.ts";
+import type { ClaimChange, MachineState } from "../../core/locks/records.ts";
 import type { NodeCertificates } from "../certs/folder.ts";
 import type { IssuerStatus } from "../identity/contract.ts";
 import type { MemberStatus, NodeStatus } from "../node/contract.ts";
@@ -19,7 +25,6 @@ import { AppliedCounts, type AppliedEntryId } from "./applied.ts";
 import { type MetricEntry, type MetricName, metricCatalog, metricPrefix } from "./catalog.ts";
 import { Distribution, Distributions } from "./distribution.ts";
 import { EventLoopDelay } from "./event-loop-delay.ts";
-import { isJobMetric, renderJobMetrics } from "./jobs.ts";
 
 /** The gauge values of the process, read at scrape time. */
 export interface Gauges {
@@ -410,7 +415,7 @@ export class Metrics implements Timings {
     entry: AppliedEntryId,
     outcome: Outcome,
     changes: readonly ClaimChange[],
-    state: Readonly<LockState>,
+    state: Readonly<MachineState>,
   ): void {
     this.#applied.recordApplied(entry, outcome, changes, state);
   }
@@ -428,4 +433,37 @@ export class Metrics implements Timings {
 
 function secondsOf(ms: number | undefined): number | undefined {
   return ms === undefined ? undefined : ms / 1_000;
+}
+
+/**
+ * The series that name a monitored job. They are rendered for each scrape, outside the shared registry, because
+ * callers may read different names. Each returns undefined if the job has no such series yet.
+ */
+const jobSeries = {
+  job_overdue: (job, nowWallMs) => Number(isOverdue(job, nowWallMs)),
+  job_failures: ({ failures }) => failures,
+  job_running: (job) => Number(runningSinceOf(job) !== undefined),
+  job_last_success_timestamp_seconds: ({ lastSuccessWallMs }) =>
+    lastSuccessWallMs && lastSuccessWallMs / 1_000,
+  job_last_duration_seconds: ({ runs }) => {
+    const last = runs.at(-1);
+    return last && (last.endedWallMs - last.startedWallMs) / 1_000;
+  },
+} satisfies Partial<Record<MetricName, (job: JobStatus, nowWallMs: number) => number | undefined>>;
+
+function isJobMetric(name: MetricName): boolean {
+  return Object.hasOwn(jobSeries, name);
+}
+
+function renderJobMetrics(jobs: readonly JobStatus[], nowWallMs: number): Promise<string> {
+  const registry = new Registry();
+  for (const name of Object.keys(jobSeries) as (keyof typeof jobSeries)[]) {
+    const { help } = metricCatalog[name];
+    const gauge = new Gauge({ name: metricPrefix + name, help, labelNames: ["lock"], registers: [registry] });
+    for (const job of jobs) {
+      const value = jobSeries[name](job, nowWallMs);
+      if (value !== undefined) gauge.set({ lock: job.name }, value);
+    }
+  }
+  return registry.metrics();
 }

@@ -9,9 +9,9 @@
  * snapshots of a large state are rebuilt from the log.
  */
 import { createHasher, type Hasher } from "../../base/hash.ts";
-import type { Tally } from "../../core/codec/message.ts";
+import type { TallyMessage } from "../../core/codec/message.ts";
 import type { Outcome } from "../../core/locks/outcomes.ts";
-import type { ClaimChange, LockState } from "../../core/locks/records.ts";
+import type { ClaimChange, MachineState } from "../../core/locks/records.ts";
 import { stateHash } from "../../core/locks/snapshot/hash.ts";
 import { smallWeightMax, weightWithin } from "../../core/locks/snapshot/weight.ts";
 import { wholeStateCheckVersion } from "../../core/locks/versions.ts";
@@ -48,7 +48,7 @@ export class DivergenceCheck {
   /** The hash of the current span. Undefined if this member did not apply the span's first entry. */
   #span: Hasher | undefined;
   /** The hashes reported by each member, including this one, oldest first. */
-  readonly #reported = new Map<MemberId, Tally[]>();
+  readonly #reported = new Map<MemberId, TallyMessage[]>();
 
   constructor(self: MemberId) {
     this.#self = self;
@@ -67,8 +67,8 @@ export class DivergenceCheck {
     index: LogIndex,
     outcome: Outcome,
     changes: readonly ClaimChange[],
-    state: Readonly<LockState>,
-  ): Tally | undefined {
+    state: Readonly<MachineState>,
+  ): TallyMessage | undefined {
     if (index % spanEntries === 1) this.#span = createHasher();
     const span = this.#span;
     if (span === undefined) return undefined;
@@ -82,16 +82,16 @@ export class DivergenceCheck {
     if (index % spanEntries !== 0) return undefined;
     this.#span = undefined;
     if (index % wholeStateEntries === 0 && isWholeStateCompared(state)) span.text(stateHash(state));
-    const tally: Tally = { kind: "tally", index, hash: finishHash(span, state) };
+    const tally: TallyMessage = { kind: "tally", index, hash: finishHash(span, state) };
     this.#note(this.#self, tally);
     return tally;
   }
 
-  recordReported(from: MemberId, tally: Tally): void {
+  recordReported(from: MemberId, tally: TallyMessage): void {
     this.#note(from, tally);
   }
 
-  #note(member: MemberId, tally: Tally): void {
+  #note(member: MemberId, tally: TallyMessage): void {
     const reported = this.#reported.get(member) ?? [];
     this.#reported.set(
       member,
@@ -127,11 +127,11 @@ export class DivergenceCheck {
   }
 }
 
-function isWholeStateCompared(state: Readonly<LockState>): boolean {
+function isWholeStateCompared(state: Readonly<MachineState>): boolean {
   return state.version >= wholeStateCheckVersion && weightWithin(state, smallWeightMax) !== undefined;
 }
 
-function finishHash(span: Hasher, state: Readonly<LockState>): number {
+function finishHash(span: Hasher, state: Readonly<MachineState>): number {
   const { fence, now, sessions, tombstones, claims, remembered, resources, barriers } = state;
   span.uint(fence).uint(now).uint(state.heldCount).uint(state.waitingCount);
   for (const { size } of [sessions, tombstones, claims, remembered, resources, barriers]) span.uint(size);

@@ -15,17 +15,17 @@
 import { assert, present, unreachable } from "../../base/assert.ts";
 import { memberName } from "../../base/identity.ts";
 import { decodeCommand } from "../../core/codec/command.ts";
-import type { PeerMessage, Tally } from "../../core/codec/message.ts";
+import type { PeerMessage, TallyMessage } from "../../core/codec/message.ts";
 import type { KeepAliveItem } from "../../core/locks/commands.ts";
 import { apply, hasBootstrapped, NewerVersionError, newestVersion } from "../../core/locks/machine.ts";
 import type { KeepAliveOutcome, Outcome } from "../../core/locks/outcomes.ts";
-import type { Claim, LockState } from "../../core/locks/records.ts";
+import type { Claim, MachineState } from "../../core/locks/records.ts";
 import { smallWeightMax, weightWithin } from "../../core/locks/snapshot/weight.ts";
 import { forgetClaimsVersion } from "../../core/locks/versions.ts";
 import { createConfiguration, isReplica, noMembers, replicasWithout } from "../../core/raft/configuration.ts";
 import { Raft } from "../../core/raft/raft.ts";
 import type {
-  Addresses,
+  AddressesByMember,
   ChangeResult,
   ConfigurationAt,
   Entry,
@@ -55,7 +55,7 @@ import type {
   View,
 } from "./contract.ts";
 import { DivergenceCheck } from "./divergence-check.ts";
-import { Health } from "./health.ts";
+import { HealthMonitor } from "./health.ts";
 import type { NodeDriver, NodeEvent, NodeHost, NodeOptions, RetainedOptions } from "./host.ts";
 import { Lag } from "./lag.ts";
 import { LeaderTerm, type LeaderTermDeps, type LogFullness } from "./leader-term.ts";
@@ -89,7 +89,7 @@ class Driver implements NodeDriver {
   readonly #host: NodeHost;
   readonly #raft: Raft;
   /** Replaced when a snapshot is installed. */
-  #state: LockState;
+  #state: MachineState;
   /** Set while this node is the leader. */
   #leaderTerm: LeaderTerm | undefined;
   readonly #attachments = new Attachments();
@@ -110,7 +110,7 @@ class Driver implements NodeDriver {
   /** The time of the last contact with the leader or, on the leader, with a quorum. */
   #lastContactMs: number | undefined;
   readonly #lag = new Lag();
-  readonly #health: Health;
+  readonly #health: HealthMonitor;
   /** The member that clients are redirected to after this node has been removed. */
   #successor: MemberId | undefined;
 
@@ -143,7 +143,7 @@ class Driver implements NodeDriver {
       requestTurn: () => this.#requestTurn(),
       storageFailed: (error) => this.#storageFailed(error),
     });
-    this.#health = new Health({
+    this.#health = new HealthMonitor({
       config: options.raft,
       raft: this.#raft,
       host: options.host,
@@ -377,7 +377,11 @@ class Driver implements NodeDriver {
     }
   }
 
-  proposeVoters(target: readonly MemberId[], expected: LogIndex, addresses?: Addresses): ChangeResult {
+  proposeVoters(
+    target: readonly MemberId[],
+    expected: LogIndex,
+    addresses?: AddressesByMember,
+  ): ChangeResult {
     const result = this.#raft.changeMembers(target, expected, addresses);
     this.#requestTurn();
     return result;
@@ -683,7 +687,7 @@ class Driver implements NodeDriver {
    * Sends the tally to all members, not only the leader, because the leader's own state may be the faulty
    * one.
    */
-  #broadcastTally(tally: Tally): void {
+  #broadcastTally(tally: TallyMessage): void {
     const { configuration } = this.members();
     this.#divergenceCheck.keepOnly((member) => isReplica(configuration, member));
     this.#broadcast(tally);
@@ -695,7 +699,7 @@ class Driver implements NodeDriver {
       this.#host.send(member, message);
   }
 
-  #handleTally(from: MemberId, tally: Tally): void {
+  #handleTally(from: MemberId, tally: TallyMessage): void {
     if (!isReplica(this.members().configuration, from)) return;
     this.#divergenceCheck.recordReported(from, tally);
     this.#compare(tally.index);

@@ -46,7 +46,7 @@ const memoryLevels = [
 /** A memory problem ends this far below its level, so that a state that hovers there does not move leadership. */
 const memoryHysteresis = 0.05;
 
-export class Health {
+export class HealthMonitor {
   readonly disk: DiskMonitor;
   readonly #deps: HealthDeps;
   #ticks = 0;

@@ -6,11 +6,11 @@ import type { MemberProblem } from "../../base/member-problems.ts";
 import type { Prng } from "../../base/prng.ts";
 import type { PeerMessage } from "../../core/codec/message.ts";
 import type { Outcome } from "../../core/locks/outcomes.ts";
-import type { ClaimChange, LockState } from "../../core/locks/records.ts";
+import type { ClaimChange, MachineState } from "../../core/locks/records.ts";
 import type { Settings } from "../../core/locks/settings.ts";
 import type { RaftConfig } from "../../core/raft/options.ts";
 import type {
-  Addresses,
+  AddressesByMember,
   ChangeResult,
   ConfigurationAt,
   Entry,
@@ -69,7 +69,12 @@ export interface NodeHost {
   trace(event: NodeEvent): void;
   readonly timings?: Timings;
   /** Called after each entry is applied. The arguments are valid only until the call returns. */
-  applied?(entry: Entry, outcome: Outcome, changes: readonly ClaimChange[], state: Readonly<LockState>): void;
+  applied?(
+    entry: Entry,
+    outcome: Outcome,
+    changes: readonly ClaimChange[],
+    state: Readonly<MachineState>,
+  ): void;
   /**
    * Called after a snapshot from another member replaced the applied state. `last` is the last entry that it
    * covers.
@@ -180,7 +185,7 @@ export interface NodeDriver extends HoldfastNode {
    * Starts a membership change to these voters and addresses, provided that the latest configuration is at
    * index `expected`.
    */
-  proposeVoters(target: readonly MemberId[], expected: LogIndex, addresses?: Addresses): ChangeResult;
+  proposeVoters(target: readonly MemberId[], expected: LogIndex, addresses?: AddressesByMember): ChangeResult;
   /** Returns the latest configuration in the log, committed or not. */
   members(): ConfigurationAt;
   /** The leader's ID, if this node knows of one. */

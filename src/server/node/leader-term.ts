@@ -10,7 +10,7 @@ import type { Command, KeepAliveItem } from "../../core/locks/commands.ts";
 import { nextDeadline } from "../../core/locks/expiry.ts";
 import { hasBootstrapped, timeLogIntervalMs } from "../../core/locks/machine.ts";
 import type { KeepAliveOutcome, Outcome } from "../../core/locks/outcomes.ts";
-import type { Claim, ClaimChange, LockState } from "../../core/locks/records.ts";
+import type { Claim, ClaimChange, MachineState } from "../../core/locks/records.ts";
 import { replicasWithout } from "../../core/raft/configuration.ts";
 import type { Raft } from "../../core/raft/raft.ts";
 import type { LogIndex, ReadReady } from "../../core/raft/types.ts";
@@ -46,7 +46,7 @@ export interface LeaderTermDeps {
   readonly options: RetainedOptions;
   readonly raft: Raft;
   /** Returns the applied state. */
-  state(): LockState;
+  state(): MachineState;
   readonly attachments: Attachments;
   /** The newest lock machine version that this node can apply. */
   readonly knownVersion: number;
@@ -132,7 +132,7 @@ export class LeaderTerm {
     });
   }
 
-  get #state(): LockState {
+  get #state(): MachineState {
     return this.#deps.state();
   }
 

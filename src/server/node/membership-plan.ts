@@ -8,7 +8,7 @@ import { memberId, memberName } from "../../base/identity.ts";
 import { compareStrings } from "../../base/order.ts";
 import { addressOf, learnersOf, replicasOf } from "../../core/raft/configuration.ts";
 import type {
-  Addresses,
+  AddressesByMember,
   Configuration,
   ConfigurationAt,
   MemberAddresses,
@@ -27,7 +27,7 @@ interface MembersPlan {
   readonly before: readonly MemberId[];
   /** The arguments of `changeMembers`. */
   readonly wished: readonly MemberId[];
-  readonly addresses: Addresses;
+  readonly addresses: AddressesByMember;
 }
 
 export type MembersPlanning =
@@ -48,7 +48,7 @@ export function planMembers(request: MembershipRequest, { at, joiners }: Members
   const before = configuration.wished.length > 0 ? configuration.wished : configuration.voters;
   const named = before.find((id) => memberName(id) === request.name);
   const addresses = configuration.addresses ?? {};
-  const planned = (target: readonly MemberId[], added: Addresses = {}): MembersPlanning => ({
+  const planned = (target: readonly MemberId[], added: AddressesByMember = {}): MembersPlanning => ({
     kind: "plan",
     plan: { before, wished: target, addresses: { ...addresses, ...added } },
   });

@@ -3,12 +3,7 @@ import type { ClusterView } from "../../api/types.ts";
 import type { Logger } from "../../base/logger.ts";
 import { formatMebibytes } from "../../base/mebibytes.ts";
 import { TopK } from "../../base/top-k.ts";
-import {
-  bytesByKind,
-  consumerBytes,
-  redisConsumer,
-  tokenlessConsumer,
-} from "../../core/locks/memory-usage.ts";
+import { bytesByKind, realmBytes, redisRealm, tokenlessRealm } from "../../core/locks/memory-usage.ts";
 import { type ReadableState, tokenNameIn } from "../../core/locks/records.ts";
 import { type StateLimits, usedBytes } from "./state-budget.ts";
 
@@ -17,7 +12,7 @@ export type MemoryReport = NonNullable<ClusterView["memory"]>;
 export type ReportedBudgets = StateLimits & Pick<MemoryReport, "source" | "totalBytes">;
 
 const consumersMax = 5;
-const uncachedConsumersMax = 100;
+const uncachedRealmsMax = 100;
 const rankingAgeMsMax = 2_000;
 const rankings = new WeakMap<ReadableState, Pick<MemoryReport, "consumers"> & { readonly atMs: number }>();
 /** Below this, two Node.js processes may not fit, however small the state is. */
@@ -37,9 +32,9 @@ export function memoryReportOf(state: ReadableState, budgets: ReportedBudgets): 
   };
 }
 
-/** Every client reads the cluster's status, and each may be a consumer. So a long ranking is reused for a while. */
+/** Every client reads the cluster's status, and each may have its own realm. So a long ranking is reused for a while. */
 function recentLargestConsumers(state: ReadableState): MemoryReport["consumers"] {
-  if (state.consumers.size <= uncachedConsumersMax) return largestConsumers(state);
+  if (state.realmMemory.size <= uncachedRealmsMax) return largestConsumers(state);
   const last = rankings.get(state);
   if (last !== undefined && state.now - last.atMs < rankingAgeMsMax) return last.consumers;
   const consumers = largestConsumers(state);
@@ -50,10 +45,9 @@ function recentLargestConsumers(state: ReadableState): MemoryReport["consumers"]
 function largestConsumers(state: ReadableState): MemoryReport["consumers"] {
   // A deleted token and its successor of the same name are listed as one.
   const byName = new Map<string, number>();
-  for (const consumer of state.consumers.keys()) {
-    const name =
-      consumer === redisConsumer || consumer === tokenlessConsumer ? consumer : tokenNameIn(consumer);
-    byName.set(name, (byName.get(name) ?? 0) + consumerBytes(state, consumer));
+  for (const realm of state.realmMemory.keys()) {
+    const name = realm === redisRealm || realm === tokenlessRealm ? realm : tokenNameIn(realm);
+    byName.set(name, (byName.get(name) ?? 0) + realmBytes(state, realm));
   }
   const largest = new TopK<MemoryReport["consumers"][number]>(consumersMax);
   for (const [name, bytes] of byName) largest.add(-bytes, { name, bytes });

@@ -10,7 +10,7 @@ import { versionRaisedBy } from "../../core/codec/command.ts";
 import { checkVersion, NewerVersionError, newestVersion } from "../../core/locks/machine.ts";
 import { createLockState } from "../../core/locks/packed/state.ts";
 import type { TableOptions } from "../../core/locks/packed/table.ts";
-import type { LockState } from "../../core/locks/records.ts";
+import type { MachineState } from "../../core/locks/records.ts";
 import { isSamePrefix, retainedAt } from "../../core/raft/chain.ts";
 import type { ConfigurationAt, Entry, LogBoundary, LogIndex } from "../../core/raft/types.ts";
 import type { SnapshotFiles, StoredState } from "../storage/contract.ts";
@@ -30,7 +30,7 @@ export const entriesBeforeSnapshot = 10_000;
 
 /** The initial state of the lock machine and the Raft core. */
 export interface StartState {
-  readonly state: LockState;
+  readonly state: MachineState;
   /**
    * The snapshot that this state was loaded from, and its configuration. Both are undefined for the empty
    * state.

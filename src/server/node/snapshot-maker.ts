@@ -10,7 +10,7 @@ import { decodeCommand } from "../../core/codec/command.ts";
 import { SnapshotEncoder, type SnapshotHeader } from "../../core/codec/snapshot.ts";
 import { apply } from "../../core/locks/machine.ts";
 import { createLockState } from "../../core/locks/packed/state.ts";
-import type { LockState } from "../../core/locks/records.ts";
+import type { MachineState } from "../../core/locks/records.ts";
 import { stateHash } from "../../core/locks/snapshot/hash.ts";
 import { type ImageRecord, imageOf } from "../../core/locks/snapshot/image.ts";
 import type { Entry, LogIndex } from "../../core/raft/types.ts";
@@ -94,7 +94,7 @@ export function createMaker(files: SnapshotFiles, large: SnapshotMaker): Snapsho
  * Copies the records at once, so that the state may change while the file is written. Each chunk is encoded only
  * when it is written: this code runs too rarely to be optimized, and one long pause can cause an election.
  */
-export function encodeState(header: SnapshotHeader, state: LockState): EncodedState {
+export function encodeState(header: SnapshotHeader, state: MachineState): EncodedState {
   const hash = stateHash(state);
   return { chunks: encodeImage(header, state.version, [...imageOf(state)], hash), hash };
 }
@@ -107,7 +107,7 @@ export function makeSnapshot(
   done: (result: SnapshotJobResult) => void,
   isClosed = (): boolean => false,
 ): void {
-  const catchUp = (state: LockState): void => {
+  const catchUp = (state: MachineState): void => {
     if (state.revision === header.last.index) return write(state);
     entries(state.revision + 1, (batch) => {
       if (batch === undefined) return done({ kind: "called-off" });
@@ -116,11 +116,11 @@ export function makeSnapshot(
     });
   };
 
-  const write = (state: LockState): void => writeSnapshot(files, header, state, done);
+  const write = (state: MachineState): void => writeSnapshot(files, header, state, done);
 
   const fail = (error: Error): void => done({ kind: "failed", error });
 
-  const load = (index: LogIndex, then: (state: LockState) => void): void => {
+  const load = (index: LogIndex, then: (state: MachineState) => void): void => {
     // Skip the version check: the node has already applied this snapshot's entries, so it supports their version.
     const reader = new SnapshotReader({ clusterId: header.clusterId, knownVersion: Infinity }, index);
     const read: ReadChunk = (offset, bytesMax, ...rest) =>
@@ -148,7 +148,7 @@ export function makeSnapshot(
 export function writeSnapshot(
   files: SnapshotFiles,
   header: SnapshotHeader,
-  state: LockState,
+  state: MachineState,
   done: (result: Extract<SnapshotJobResult, { readonly kind: "made" | "failed" }>) => void,
 ): void {
   const hash = stateHash(state);
@@ -176,7 +176,7 @@ function writeEncoded(
   });
 }
 
-function applyTo(state: LockState, { index, time, kind, data }: Entry): void {
+function applyTo(state: MachineState, { index, time, kind, data }: Entry): void {
   const command = kind === "command" ? decodeCommand(data) : undefined;
   apply(state, { index, time, command, isConfiguration: kind === "configuration" }, Infinity);
 }
@@ -184,7 +184,7 @@ function applyTo(state: LockState, { index, time, kind, data }: Entry): void {
 /** Encodes the state as a sequence of chunks. */
 export function chunksOf(
   header: SnapshotHeader,
-  state: LockState,
+  state: MachineState,
   hash: string,
 ): Generator<Uint8Array, void> {
   return encodeImage(header, state.version, imageOf(state), hash);

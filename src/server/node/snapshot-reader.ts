@@ -12,7 +12,7 @@ import {
 } from "../../core/codec/snapshot.ts";
 import { checkVersion, NewerVersionError, newestVersion } from "../../core/locks/machine.ts";
 import type { TableOptions } from "../../core/locks/packed/table.ts";
-import type { LockState } from "../../core/locks/records.ts";
+import type { MachineState } from "../../core/locks/records.ts";
 import { stateHash, stateHashByName } from "../../core/locks/snapshot/hash.ts";
 import { ImageError, ImageReader } from "../../core/locks/snapshot/image-reader.ts";
 import type { ConfigurationAt, LogBoundary, LogIndex } from "../../core/raft/types.ts";
@@ -40,7 +40,7 @@ export interface LoadedSnapshot {
   readonly last: LogBoundary;
   /** The configuration as of `last`. */
   readonly configuration: ConfigurationAt;
-  readonly state: LockState;
+  readonly state: MachineState;
 }
 
 /**

@@ -12,7 +12,7 @@ import { memberName } from "../../base/identity.ts";
 import { entryBytes } from "../../core/codec/entry.ts";
 import type { SnapshotPart, SnapshotRequest } from "../../core/codec/message.ts";
 import { NewerVersionError } from "../../core/locks/machine.ts";
-import type { LockState } from "../../core/locks/records.ts";
+import type { MachineState } from "../../core/locks/records.ts";
 import type { ConfigurationAt, Entry, LogBoundary, LogIndex, MemberId } from "../../core/raft/types.ts";
 import type { SnapshotFiles, UnfinishedFile } from "../storage/contract.ts";
 import type { FetchStatus } from "./contract.ts";
@@ -74,7 +74,7 @@ interface SnapshotsHost {
   /** Returns the boundary at an index that is still in the log. */
   boundaryAt(index: LogIndex): LogBoundary;
   /** Returns the applied state if it can be encoded in one turn, with its size as a fraction of that limit. */
-  smallState(): { readonly state: LockState; readonly size: number } | undefined;
+  smallState(): { readonly state: MachineState; readonly size: number } | undefined;
   /** The log must keep the entries after `keepAfter`. */
   taken(last: LogBoundary, keepAfter: LogIndex): void;
   fetched(loaded: LoadedSnapshot): void;

@@ -7,13 +7,13 @@ import { oldestForgettable } from "../../core/locks/forget-claims.ts";
 import {
   claimTextLength,
   commandTextLength,
-  consumerBytes,
-  consumerOf,
   liveBytes,
+  realmBytes,
+  realmOfSession,
   recordBytes,
-  redisConsumer,
+  redisRealm,
   retainedBytes,
-  tokenlessConsumer,
+  tokenlessRealm,
 } from "../../core/locks/memory-usage.ts";
 import { noteNameOf } from "../../core/locks/note-store.ts";
 import type { ReadableState } from "../../core/locks/records.ts";
@@ -35,13 +35,13 @@ export interface QuorumBudget {
   readonly noteBytes: number;
 }
 
-/** How far all small consumers together may exceed a quorum's budget. New notes get as much again. */
+/** How far all small realms together may exceed a quorum's budget. New notes get as much again. */
 const quorumReserveShare = 1 / 10;
 /** Releasing frees no retained record, so if those could take the whole budget, no claim would ever fit again. */
 const retainedShareMax = 1 / 2;
-/** An access token may use this much of what all other consumers leave, so even several leaks leave some room. */
+/** An access token may use this much of what all other realms leave, so even several leaks leave some room. */
 const tokenShareMax = 0.9;
-/** Retained records, which keep growing after a leak has been stopped, never lock out a consumer this small. */
+/** Retained records, which keep growing after a leak has been stopped, never lock out a realm this small. */
 const smallShareMax = 1 / 20;
 /** The newest numbered claims are kept even in a full state, because their clients may still be retrying. */
 const reclaimableShareMin = 1 / 16;
@@ -78,10 +78,10 @@ export function exceedsBudget(
   const pendingBytes = bytesOf(pending);
   const used = usedBytes(state, budgetBytes) + pendingBytes;
   if (used < tokenShareMax * budgetBytes || !addsRecords(state, proposal)) return false;
-  const consumer = proposerOf(state, proposal);
-  const own = consumerBytes(state, consumer) + pendingBytes;
+  const realm = proposerOf(state, proposal);
+  const own = realmBytes(state, realm) + pendingBytes;
   const others = (own < smallShareMax * budgetBytes ? liveBytes(state) + pendingBytes : used) - own;
-  return own >= shareOf(state, consumer) * (budgetBytes - others);
+  return own >= shareOf(state, realm) * (budgetBytes - others);
 }
 
 function bytesOf({ count, textLength }: PendingLoad): number {
@@ -92,7 +92,7 @@ export function quorumBudgetOf(state: ReadableState, pending: PendingLoad): Quor
   return { bytes: usedBytes(state, Infinity) + bytesOf(pending), noteBytes: state.noteBytes };
 }
 
-/** While a quorum is full, only small consumers may add records. */
+/** While a quorum is full, only small realms may add records. */
 export function exceedsQuorumBudget(
   state: ReadableState,
   proposal: Proposal,
@@ -101,7 +101,7 @@ export function exceedsQuorumBudget(
 ): boolean {
   const isNote = addsNote(state, proposal);
   if (!isNote && !addsRecords(state, proposal)) return false;
-  const own = consumerBytes(state, proposerOf(state, proposal)) + bytesOf(pending);
+  const own = realmBytes(state, proposerOf(state, proposal)) + bytesOf(pending);
   const excess = isNote
     ? state.noteBytes - budget.noteBytes
     : liveBytes(state) + budget.noteBytes - budget.bytes;
@@ -124,23 +124,21 @@ export function exceedsTextLimit(
   lengthMax: number,
 ): boolean {
   if (state.textLength + addedLength <= tokenShareMax * lengthMax) return false;
-  const consumer = proposerOf(state, proposal);
-  const own = state.consumers.get(consumer)?.textLength ?? 0;
-  return own + addedLength > shareOf(state, consumer) * (lengthMax - (state.textLength - own));
+  const realm = proposerOf(state, proposal);
+  const own = state.realmMemory.get(realm)?.textLength ?? 0;
+  return own + addedLength > shareOf(state, realm) * (lengthMax - (state.textLength - own));
 }
 
 function proposerOf({ sessions }: ReadableState, proposal: Proposal): string {
-  if (proposal.kind === "open-session") return proposal.realm ?? tokenlessConsumer;
-  if (!("sessionId" in proposal)) return redisConsumer;
+  if (proposal.kind === "open-session") return proposal.realm ?? tokenlessRealm;
+  if (!("sessionId" in proposal)) return redisRealm;
   const session = sessions.get(proposal.sessionId);
-  return session === undefined ? tokenlessConsumer : consumerOf(session);
+  return session === undefined ? tokenlessRealm : realmOfSession(session);
 }
 
 /** The exemptions are those of the other quotas (`quotas.ts`, `keys.ts`). */
-function shareOf({ tokens }: ReadableState, consumer: string): number {
-  return consumer === tokenlessConsumer || (consumer === redisConsumer && tokens.size === 0)
-    ? 1
-    : tokenShareMax;
+function shareOf({ tokens }: ReadableState, realm: string): number {
+  return realm === tokenlessRealm || (realm === redisRealm && tokens.size === 0) ? 1 : tokenShareMax;
 }
 
 /** Returns the command that brings the remembered claims closer to their setting and to the budget, if needed. */
@@ -171,8 +169,8 @@ export function addedTextLength(state: ReadableState, proposal: Proposal): numbe
   return length > 0 && addsRecords(state, proposal) ? length : 0;
 }
 
-function replacedLength({ resources }: ReadableState, { name, fate }: KeyChange): number {
-  const holder = fate === "changed" ? resources.get(name)?.holders.first() : undefined;
+function replacedLength({ resources }: ReadableState, { name, effect }: KeyChange): number {
+  const holder = effect === "changed" ? resources.get(name)?.holders.first() : undefined;
   return holder === undefined ? 0 : claimTextLength(holder.terms);
 }
 
@@ -183,5 +181,5 @@ function addsRecords(state: ReadableState, proposal: Proposal): boolean {
 }
 
 export function addsKeys(proposal: Proposal): boolean {
-  return proposal.kind === "change-keys" && proposal.keys.some((key) => key.fate === "new");
+  return proposal.kind === "change-keys" && proposal.keys.some((key) => key.effect === "new");
 }

@@ -18,14 +18,14 @@
 import { assert, assertInteger } from "../../base/assert.ts";
 import { crc32 } from "../../base/hash.ts";
 import { DecodeError, NewerFormatError, safeInteger } from "../../core/codec/entry.ts";
-import type { MemberId, Term } from "../../core/raft/types.ts";
+import type { MemberId, RaftTerm } from "../../core/raft/types.ts";
 import { DamageError } from "./failure.ts";
 
 /** Invariant: the cluster and member never change, the step increases, and the term never decreases. */
 export interface AnchorState {
   readonly clusterId: string;
   readonly memberId: MemberId;
-  readonly term: Term;
+  readonly term: RaftTerm;
   readonly vote: MemberId | undefined;
   readonly step: number;
 }

@@ -12,7 +12,6 @@
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { DamageError, LossError } from "./failure.ts";
-import { logNumberOf } from "./level-manifest.ts";
 
 /** The names of the files with a torn tail, which is the normal result of a crash during a write. */
 export type TornFiles = readonly string[];
@@ -157,4 +156,53 @@ function maskedCrc(view: DataView, start: number, end: number): number {
   }
   crc = (crc ^ 0xffffffff) >>> 0;
   return (((crc >>> 15) | (crc << 17)) + 0xa282ead8) >>> 0;
+}
+
+const logNumberField = 2;
+const editFields: Readonly<Record<number, string>> = {
+  1: "s",
+  [logNumberField]: "n",
+  3: "n",
+  4: "n",
+  5: "ns",
+  6: "nn",
+  7: "nnnss",
+  9: "n",
+};
+
+/**
+ * Reads LevelDB's manifest to find which write-ahead logs are live. An older log holds only data that is also
+ * in the tables, and LevelDB never reads it. Such a log may reappear after a power loss, because its deletion
+ * is not synced.
+ *
+ * A manifest is a log of edits, and an edit is a sequence of tagged fields. Unneeded fields
+ * are skipped according to their shape: `n` is a varint, and `s` is a varint length followed by that many
+ * bytes.
+ *
+ * Returns the log number that the edit sets, or undefined if it sets none or cannot be parsed.
+ */
+export function logNumberOf(edit: Uint8Array): number | undefined {
+  let at = 0;
+  let logNumber: number | undefined;
+  const readNumber = (): number => {
+    let value = 0;
+    for (let scale = 1; at < edit.length; scale *= 128) {
+      const byte = edit[at++] as number;
+      value += (byte & 127) * scale;
+      if (byte < 128) return value;
+    }
+    return Number.NaN;
+  };
+  while (at < edit.length) {
+    const field = readNumber();
+    const shape = editFields[field];
+    if (shape === undefined) return undefined;
+    for (const part of shape) {
+      const value = readNumber();
+      if (!Number.isSafeInteger(value)) return undefined;
+      if (part === "s") at += value;
+      else if (field === logNumberField) logNumber = value;
+    }
+  }
+  return at === edit.length ? logNumber : undefined;
 }

@@ -12,7 +12,7 @@ import { crc32 } from "../../base/hash.ts";
 import type { Roster } from "../../base/identity.ts";
 import { DecodeError, NewerFormatError, safeInteger } from "../../core/codec/entry.ts";
 import { Slab } from "../../core/codec/slab.ts";
-import type { HardState, LogBoundary, LogIndex, MemberId, Term } from "../../core/raft/types.ts";
+import type { HardState, LogBoundary, LogIndex, MemberId, RaftTerm } from "../../core/raft/types.ts";
 
 import { sortedRoster } from "./identity.ts";
 
@@ -23,7 +23,7 @@ import { sortedRoster } from "./identity.ts";
 export interface StoreHead {
   readonly hardState: HardState;
   readonly lastIndex: LogIndex;
-  readonly lastTerm: Term;
+  readonly lastTerm: RaftTerm;
   readonly lastChain: number;
   readonly step: number;
 }

@@ -3,14 +3,14 @@
  * Never resolves names or opens connections.
  */
 
-export interface Address {
+export interface PeerAddress {
   readonly host: string;
   /** 1 to 65535. */
   readonly port: number;
 }
 
 /** Parses `host:port`. Returns undefined if the string is not a valid address. */
-export function parseAddress(text: string): Address | undefined {
+export function parseAddress(text: string): PeerAddress | undefined {
   const match = /^(?:\[([^\]]+)\]|([^:[\]]+)):(\d{1,5})$/.exec(text);
   const port = Number(match?.[3]);
   const host = match?.[1] ?? match?.[2];

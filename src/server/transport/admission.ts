@@ -5,7 +5,7 @@
  * copied data directory must not evict a responsive process.
  */
 import { checkHello, type HelloContext, type HelloVerdict, promisedStep } from "./checks.ts";
-import type { Connection } from "./connection.ts";
+import type { PeerConnection } from "./connection.ts";
 import { type Hello, helloMember } from "./hello.ts";
 import { MemberMemory } from "./memory.ts";
 
@@ -14,10 +14,10 @@ export interface Candidate {
   /** Returns this node's state at the time of the decision. */
   readonly self: () => Pick<HelloContext, "identity" | "digest" | "known" | "version">;
   /** Returns the currently established connections that use the candidate's name. */
-  readonly connections: () => readonly Connection[];
+  readonly connections: () => readonly PeerConnection[];
 }
 
-export class Admission {
+export class PeerAdmission {
   readonly #aliveWithinMs: number;
   readonly #memory = new MemberMemory();
 
@@ -32,7 +32,7 @@ export class Admission {
   decide(
     candidate: Candidate,
     done: (verdict: HelloVerdict) => void,
-    silent: ReadonlySet<Connection> = new Set(),
+    silent: ReadonlySet<PeerConnection> = new Set(),
   ): void {
     const rivals = rivalsOf(candidate).filter((connection) => !silent.has(connection));
     const verdict = this.#check(candidate, rivals.length === 0 ? "none" : "unknown");
@@ -62,7 +62,7 @@ export class Admission {
 }
 
 /** Returns the connections from the same incarnation with a different boot ID. */
-function rivalsOf({ hello, connections }: Candidate): Connection[] {
+function rivalsOf({ hello, connections }: Candidate): PeerConnection[] {
   const member = helloMember(hello);
   return connections().filter(
     (connection) => connection.member === member && connection.hello?.bootId !== hello.bootId,
@@ -74,7 +74,7 @@ function rivalsOf({ hello, connections }: Candidate): Connection[] {
  * timed out or closed.
  */
 function probeAll(
-  connections: readonly Connection[],
+  connections: readonly PeerConnection[],
   timeoutMs: number,
   done: (alive: boolean) => void,
 ): void {

@@ -32,24 +32,24 @@ export interface ConnectionOwner {
    * Reports the peer's current step, which every ping carries. This is needed because the step in the peer's
    * HELLO may be weeks old.
    */
-  recordStep(connection: Connection, step: number): void;
+  recordStep(connection: PeerConnection, step: number): void;
   /**
    * Decides whether to accept a peer. Calls back exactly once, possibly synchronously, and never with the
    * verdict `probe`.
    */
   admit(hello: Hello, done: (verdict: HelloVerdict) => void): void;
   /** Called when this side has completed the HELLO exchange. */
-  opened(connection: Connection): void;
+  opened(connection: PeerConnection): void;
   /** Called once. `error` describes a protocol error, and is undefined if the connection simply closed. */
-  closed(connection: Connection, error: string | undefined): void;
+  closed(connection: PeerConnection, error: string | undefined): void;
   /** Called when the peer rejects this node. The connection then closes. */
-  rejectedBy(connection: Connection, rejection: TransportRejection): void;
+  rejectedBy(connection: PeerConnection, rejection: TransportRejection): void;
   /** Called when this node rejects the peer. The connection then closes. */
-  rejecting(connection: Connection, rejection: TransportRejection): void;
-  message(connection: Connection, message: PeerMessage): void;
+  rejecting(connection: PeerConnection, rejection: TransportRejection): void;
+  message(connection: PeerConnection, message: PeerMessage): void;
   /** Delivers proxied traffic: requests from the peer's clients, or responses for this node's clients. */
-  clients(connection: Connection, text: string): void;
-  goodbye(connection: Connection): void;
+  clients(connection: PeerConnection, text: string): void;
+  goodbye(connection: PeerConnection): void;
 }
 
 export interface ConnectionOptions {
@@ -72,7 +72,7 @@ const pingBytes = 12;
  */
 const proxiedBytesMax = 4 * 1024 * 1024;
 
-export class Connection {
+export class PeerConnection {
   readonly direction: "out" | "in";
   readonly target: string | undefined;
   /** The peer's address, for log messages. */

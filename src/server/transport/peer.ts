@@ -12,15 +12,15 @@ import { isIP, type Socket } from "node:net";
 import { performance } from "node:perf_hooks";
 import { formatAddress } from "../../base/host-port.ts";
 import { memberName } from "../../base/identity.ts";
-import { type Address, parseAddress } from "./address.ts";
-import type { Connection } from "./connection.ts";
+import { type PeerAddress, parseAddress } from "./address.ts";
+import type { PeerConnection } from "./connection.ts";
 import type { PeerStatus } from "./contract.ts";
 
 export interface PeerOwner {
   /** Returns a socket that has started to connect. */
-  connect(address: Address): Socket;
+  connect(address: PeerAddress): Socket;
   /** Called when a dial succeeds. The owner creates the connection and starts the handshake. */
-  connected(peer: Peer, socket: Socket): Connection;
+  connected(peer: Peer, socket: Socket): PeerConnection;
   /** Reports evidence that this member's process has exited. */
   lost(member: string): void;
   random(): number;
@@ -48,14 +48,14 @@ export class Peer {
   http: string | undefined;
   /** Whether the peer's port is known to accept TLS. */
   speaksTls = false;
-  #addresses: readonly Address[] = [];
+  #addresses: readonly PeerAddress[] = [];
   /** The index of the address to dial next. */
   #next = 0;
   readonly #timing: PeerTiming;
   readonly #owner: PeerOwner;
-  readonly #connections = new Set<Connection>();
-  #outbound: Connection | undefined;
-  #orderedSender: Connection | undefined;
+  readonly #connections = new Set<PeerConnection>();
+  #outbound: PeerConnection | undefined;
+  #orderedSender: PeerConnection | undefined;
   /** The dial or handshake in progress. */
   #attempt: Attempt | undefined;
   #retry: NodeJS.Timeout | undefined;
@@ -67,7 +67,7 @@ export class Peer {
    */
   #closes = 0;
   /** The member that last completed an outbound handshake, and the address at which it was reached. */
-  #lastReached: { readonly member: string | undefined; readonly address: Address } | undefined;
+  #lastReached: { readonly member: string | undefined; readonly address: PeerAddress } | undefined;
   #lastFrameAtMs: number | undefined;
   #revision = 0;
   #stopped = false;
@@ -89,18 +89,18 @@ export class Peer {
    * The connection that messages are sent on: the outbound one or, if this node cannot dial the peer, the one
    * that the peer dialed.
    */
-  get sender(): Connection | undefined {
+  get sender(): PeerConnection | undefined {
     return this.#outbound ?? this.connections.find(({ canSend }) => canSend);
   }
 
   /** Like `sender`, but stays the same until it closes, because proxied traffic must not be reordered. */
-  get orderedSender(): Connection | undefined {
+  get orderedSender(): PeerConnection | undefined {
     if (this.#orderedSender?.canSend !== true) this.#orderedSender = this.sender;
     return this.#orderedSender;
   }
 
   /** All established connections with the peer, in both directions. */
-  get connections(): readonly Connection[] {
+  get connections(): readonly PeerConnection[] {
     return [...this.#connections];
   }
 
@@ -188,7 +188,7 @@ export class Peer {
     });
   }
 
-  opened(connection: Connection): void {
+  opened(connection: PeerConnection): void {
     for (const other of this.#connections) {
       if (other.direction === connection.direction && other.member === connection.member) other.destroy();
     }
@@ -206,7 +206,7 @@ export class Peer {
   }
 
   /** Called when an established connection closes, or an outbound connection closes during the handshake. */
-  closed(connection: Connection): void {
+  closed(connection: PeerConnection): void {
     if (!this.#connections.delete(connection)) {
       if (this.#attempt?.connection !== connection) return;
       this.#attempt = undefined;
@@ -253,7 +253,7 @@ export class Peer {
     this.#attempt?.socket.destroy();
   }
 
-  #handleDialFailed(address: Address, refused: boolean, closesAtStart: number): void {
+  #handleDialFailed(address: PeerAddress, refused: boolean, closesAtStart: number): void {
     const lastReached = this.#lastReached;
     if (
       refused &&
@@ -282,11 +282,11 @@ export class Peer {
 
 interface Attempt {
   readonly socket: Socket;
-  readonly address: Address;
-  connection: Connection | undefined;
+  readonly address: PeerAddress;
+  connection: PeerConnection | undefined;
 }
 
-function isSame(a: Address, b: Address | undefined): boolean {
+function isSame(a: PeerAddress, b: PeerAddress | undefined): boolean {
   return a.host === b?.host && a.port === b.port;
 }
 

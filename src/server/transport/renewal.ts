@@ -7,7 +7,7 @@ import { X509Certificate } from "node:crypto";
 import { buildChain, isIssuedBy } from "../certs/chain.ts";
 import type { NodeCertificates } from "../certs/folder.ts";
 import { certificateBlock } from "../certs/pem.ts";
-import type { Connection } from "./connection.ts";
+import type { PeerConnection } from "./connection.ts";
 
 /** How long the cluster is left to recover from a stall. */
 const recoveryMs = 15_000;
@@ -16,7 +16,7 @@ const postponedMsMax = 60_000;
 /** Longer than the interval between pings. */
 const stallMs = 3_000;
 
-export class Renewal {
+export class ConnectionRenewal {
   #certificates: NodeCertificates | undefined;
   #changedAtMs = Number.NEGATIVE_INFINITY;
   #identityChangedAtMs = Number.NEGATIVE_INFINITY;
@@ -36,7 +36,7 @@ export class Renewal {
   }
 
   /** Returns true if the connection is to be replaced in the current tick. */
-  isDue({ certificate, openedAtMs }: Pick<Connection, "certificate" | "openedAtMs">): boolean {
+  isDue({ certificate, openedAtMs }: Pick<PeerConnection, "certificate" | "openedAtMs">): boolean {
     if (!this.#certificates || !certificate || openedAtMs >= this.#changedAtMs) return false;
     return (
       this.#tickedAtMs >= Math.min(this.#stalledAtMs + recoveryMs, this.#changedAtMs + postponedMsMax) ||

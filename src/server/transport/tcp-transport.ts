@@ -18,12 +18,12 @@ import { compareStrings } from "../../base/order.ts";
 import type { PeerMessage } from "../../core/codec/message.ts";
 import type { MemberId } from "../../core/raft/types.ts";
 import { peekFirstBytes, tlsHandshake } from "../sniff-protocol.ts";
-import { type Address } from "./address.ts";
-import { Admission } from "./admission.ts";
+import { type PeerAddress } from "./address.ts";
+import { PeerAdmission } from "./admission.ts";
 import { Bootstrap, type BootstrapHost } from "./bootstrap.ts";
 import { bootstrapDigest, type ClusterEnrollment } from "./bootstrap-decision.ts";
 import type { HelloVerdict } from "./checks.ts";
-import { Connection, type ConnectionOwner, remoteOf } from "./connection.ts";
+import { type ConnectionOwner, PeerConnection, remoteOf } from "./connection.ts";
 import type {
   Joiner,
   PeerStatus,
@@ -50,7 +50,7 @@ import {
 import { Peer, type PeerOwner } from "./peer.ts";
 import { createRejection, peerTlsRequiredMessage } from "./rejection.ts";
 import { RejectionPolicy } from "./rejection-policy.ts";
-import { Renewal } from "./renewal.ts";
+import { ConnectionRenewal } from "./renewal.ts";
 import { SecureLayer } from "./secure.ts";
 
 export interface TcpTransport extends Transport {
@@ -122,11 +122,11 @@ class SocketTransport implements TcpTransport, ConnectionOwner, PeerOwner, Boots
   readonly #events: TransportEvents;
   readonly #server: Server;
   readonly #digest: string;
-  readonly #admission: Admission;
+  readonly #admission: PeerAdmission;
   readonly #rejectionPolicy = new RejectionPolicy();
   /** Keyed by member ID, or by name if the incarnation is unknown (see the file header). */
   readonly #peers = new Map<string, Peer>();
-  readonly #peerOf = new WeakMap<Connection, Peer>();
+  readonly #peerOf = new WeakMap<PeerConnection, Peer>();
   /** On a joining node, the addresses learned from peers for members that are not in its cluster file. */
   readonly #learnedAddresses = new Map<string, string>();
   #members: TransportMembers | undefined;
@@ -141,7 +141,7 @@ class SocketTransport implements TcpTransport, ConnectionOwner, PeerOwner, Boots
    */
   readonly #unauthenticated = new Map<string, Socket>();
   readonly #secure: SecureLayer | undefined;
-  readonly #renewal = new Renewal();
+  readonly #renewal = new ConnectionRenewal();
   readonly #noticedAt = new Map<string, number>();
   readonly #foundation: Promise<ClusterEnrollment>;
   #identity: Identity;
@@ -158,7 +158,7 @@ class SocketTransport implements TcpTransport, ConnectionOwner, PeerOwner, Boots
       this.#timing.handshakeTimeoutMs > this.#timing.aliveWithinMs,
       "the handshake timeout exceeds the liveness probe timeout",
     );
-    this.#admission = new Admission(this.#timing.aliveWithinMs);
+    this.#admission = new PeerAdmission(this.#timing.aliveWithinMs);
     this.#events = options.events;
     this.#server = server;
     this.#identity = options.identity;
@@ -399,14 +399,14 @@ class SocketTransport implements TcpTransport, ConnectionOwner, PeerOwner, Boots
     return this.#options.tls?.isPlainAllowed() ?? true;
   }
 
-  connect({ host, port }: Address): Socket {
+  connect({ host, port }: PeerAddress): Socket {
     return connect({ host, port, noDelay: true });
   }
 
-  connected(peer: Peer, socket: Socket): Connection {
+  connected(peer: Peer, socket: Socket): PeerConnection {
     const target = peer.member ?? peer.name;
     const isPlain = this.#secure === undefined || (this.#isPlainAllowed() && !peer.speaksTls);
-    let connection: Connection;
+    let connection: PeerConnection;
     if (isPlain) connection = this.#connection(socket, target, false);
     else {
       const stream = present(this.#secure, "TLS").dial(socket, (verification) => {
@@ -420,11 +420,11 @@ class SocketTransport implements TcpTransport, ConnectionOwner, PeerOwner, Boots
     return connection;
   }
 
-  #connection(socket: Socket, target: string | undefined, isSecure: boolean): Connection {
+  #connection(socket: Socket, target: string | undefined, isSecure: boolean): PeerConnection {
     const direction = target === undefined ? "in" : "out";
     const { handshakeTimeoutMs } = this.#timing;
     const options = { direction, target, handshakeTimeoutMs, isSecure, limits: this.#limits } as const;
-    return new Connection(socket, options, this);
+    return new PeerConnection(socket, options, this);
   }
 
   hello(target: string): Hello {
@@ -459,11 +459,11 @@ class SocketTransport implements TcpTransport, ConnectionOwner, PeerOwner, Boots
     return this.#options.step();
   }
 
-  recordStep({ hello }: Connection, step: number): void {
+  recordStep({ hello }: PeerConnection, step: number): void {
     if (hello !== undefined) this.#admission.remember(hello, step);
   }
 
-  #ownAddress(): Address {
+  #ownAddress(): PeerAddress {
     return present(
       this.#options.members.find(({ id }) => id === this.#options.name),
       "the node is among the members",
@@ -495,7 +495,7 @@ class SocketTransport implements TcpTransport, ConnectionOwner, PeerOwner, Boots
     this.#admission.decide({ hello, self, connections }, done);
   }
 
-  opened(connection: Connection): void {
+  opened(connection: PeerConnection): void {
     const { hello, member } = connection;
     assert(hello !== undefined && member !== undefined, "an open connection has received a HELLO");
     if (connection.direction === "in") this.#unauthenticated.delete(connection.remote);
@@ -533,7 +533,7 @@ class SocketTransport implements TcpTransport, ConnectionOwner, PeerOwner, Boots
     return peer;
   }
 
-  closed(connection: Connection, error: string | undefined): void {
+  closed(connection: PeerConnection, error: string | undefined): void {
     const name = connection.hello?.name ?? connection.target;
     if (error !== undefined) {
       const peerLabel = name === undefined ? connection.remote : `${name} (${connection.remote})`;
@@ -566,21 +566,21 @@ class SocketTransport implements TcpTransport, ConnectionOwner, PeerOwner, Boots
 
   // ---- messages and evidence
 
-  #carriesRaft(connection: Connection): boolean {
+  #carriesRaft(connection: PeerConnection): boolean {
     return isMember(this.#identity) && connection.hello !== undefined && isMember(connection.hello);
   }
 
-  message(connection: Connection, message: PeerMessage): void {
+  message(connection: PeerConnection, message: PeerMessage): void {
     if (connection.member === undefined || !this.#carriesRaft(connection)) return;
     this.#events.message(connection.member, message);
   }
 
-  clients(connection: Connection, text: string): void {
+  clients(connection: PeerConnection, text: string): void {
     if (connection.member !== undefined && this.#carriesRaft(connection))
       this.#events.clients?.(connection.member, text);
   }
 
-  goodbye(connection: Connection): void {
+  goodbye(connection: PeerConnection): void {
     if (connection.member !== undefined) this.lost(connection.member);
   }
 
@@ -594,12 +594,12 @@ class SocketTransport implements TcpTransport, ConnectionOwner, PeerOwner, Boots
 
   // ---- rejections, bootstrap, maintenance
 
-  rejecting(connection: Connection, rejection: TransportRejection): void {
+  rejecting(connection: PeerConnection, rejection: TransportRejection): void {
     const text = `rejected ${connection.hello?.name ?? "a connection"} (${connection.remote}): ${rejection.text}`;
     this.notice("warn", `refusing ${hostOf(connection.remote)} ${rejection.code}`, text);
   }
 
-  rejectedBy(connection: Connection, rejection: TransportRejection): void {
+  rejectedBy(connection: PeerConnection, rejection: TransportRejection): void {
     if (connection.target === undefined) return;
     const peer = this.#peerOf.get(connection);
     if (rejection.code === "tls-required" && this.#secure !== undefined && peer !== undefined) {
@@ -699,7 +699,7 @@ class SocketTransport implements TcpTransport, ConnectionOwner, PeerOwner, Boots
     this.#events.notice("warn", text);
   }
 
-  #connections(): Connection[] {
+  #connections(): PeerConnection[] {
     return [...this.#peers.values()].flatMap((peer) => peer.connections);
   }
 

@@ -1,7 +1,7 @@
 /** Orders of events between a replica and the cluster that are too narrow to provoke with real processes. */
 import { describe, expect, it } from "vitest";
 import { contenderAt } from "../../../src/bridges/zookeeper/contenders.ts";
-import type { Lease } from "../../../src/bridges/zookeeper/lease.ts";
+import type { BridgeLease } from "../../../src/bridges/zookeeper/lease.ts";
 import { headPath } from "../../../src/bridges/zookeeper/paths.ts";
 import { RecipeLocks } from "../../../src/bridges/zookeeper/recipe-locks.ts";
 import { encodeHead } from "../../../src/bridges/zookeeper/records.ts";
@@ -26,7 +26,7 @@ function createConnection() {
       state.requests.push(`${method} ${path}`),
   };
   const host = { isCurrent: () => state.isCurrent, rivalLeft: () => undefined, failed: () => undefined };
-  return { state, locks: new RecipeLocks(tree, lease as unknown as Lease, host) };
+  return { state, locks: new RecipeLocks(tree, lease as unknown as BridgeLease, host) };
 }
 
 describe("a connection that finds a claim without a node", () => {

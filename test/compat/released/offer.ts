@@ -5,7 +5,12 @@
  */
 import type { Command, Option } from "commander";
 import { errorCatalog } from "../../../src/api/errors.ts";
-import { type Operation, openApiDocument, operationIdOf, type Response } from "../../../src/api/openapi.ts";
+import {
+  type OpenApiOperation,
+  openApiDocument,
+  operationIdOf,
+  type Response,
+} from "../../../src/api/openapi.ts";
 import { routeOf as declarationOf, routeIds } from "../../../src/api/routes.ts";
 import { exitCodes } from "../../../src/cli/exit-codes.ts";
 import { createProgram } from "../../../src/cli/program.ts";
@@ -156,7 +161,7 @@ function optionOf(option: Option): OfferedOption {
 
 // ---- the API ----------------------------------------------------------------------------------------------
 
-function routeOf({ operationId, parameters, requestBody, responses }: Operation): OfferedRoute {
+function routeOf({ operationId, parameters, requestBody, responses }: OpenApiOperation): OfferedRoute {
   const body = requestBody?.content["application/json"]?.schema;
   // What a node accepts is a query's text, which OpenAPI may describe as a number.
   const id = routeIds.find((one) => operationIdOf(one) === operationId);

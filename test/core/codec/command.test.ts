@@ -31,16 +31,16 @@ const resource: fc.Arbitrary<ResourceRequest> = fc.oneof(
 const lease = fc.option(positive, { nil: undefined });
 const keyOutcome = fc.oneof(
   fc.record({
-    fate: fc.constantFrom("same" as const, "freed" as const),
+    effect: fc.constantFrom("same" as const, "freed" as const),
     value: fc.constant([]),
     leaseMs: fc.constant(undefined),
   }),
   fc.record({
-    fate: fc.constant("changed" as const),
+    effect: fc.constant("changed" as const),
     value: metadata,
     leaseMs: fc.oneof(lease, fc.constant("kept" as const)),
   }),
-  fc.record({ fate: fc.constant("new" as const), value: metadata, leaseMs: lease }),
+  fc.record({ effect: fc.constant("new" as const), value: metadata, leaseMs: lease }),
 );
 const keys = fc
   .uniqueArray(fc.tuple(name, number, keyOutcome), { selector: ([key]) => key, maxLength: 8 })

@@ -9,7 +9,7 @@ import { decodeImageRecord, encodeImageRecord } from "../../../src/core/codec/im
 import { packRow, type Row } from "../../../src/core/codec/shape.ts";
 import { SnapshotDecoder, SnapshotEncoder, type SnapshotHeader } from "../../../src/core/codec/snapshot.ts";
 import { NewerVersionError } from "../../../src/core/locks/machine.ts";
-import type { LockState } from "../../../src/core/locks/records.ts";
+import type { MachineState } from "../../../src/core/locks/records.ts";
 import { stateHash } from "../../../src/core/locks/snapshot/hash.ts";
 import { type ClaimImage, type ImageRecord, imageOf } from "../../../src/core/locks/snapshot/image.ts";
 import { ImageReader } from "../../../src/core/locks/snapshot/image-reader.ts";
@@ -30,7 +30,7 @@ const header: SnapshotHeader = {
   },
 };
 
-function bytesOf(state: LockState): Uint8Array {
+function bytesOf(state: MachineState): Uint8Array {
   return snapshotOf(imageOf(state), stateHash(state));
 }
 

@@ -14,7 +14,7 @@ import type { TableOptions } from "../../../src/core/locks/packed/table.ts";
 import {
   type Claim,
   type ClaimChange,
-  type LockState,
+  type MachineState,
   realmOf,
   type Session,
 } from "../../../src/core/locks/records.ts";
@@ -64,7 +64,7 @@ export interface NoteOptions {
 }
 
 export class Bench {
-  readonly state: LockState;
+  readonly state: MachineState;
   readonly log: AppliedEntry[] = [];
   changes: readonly ClaimChange[] = [];
   /** Cluster time of the next entry. */

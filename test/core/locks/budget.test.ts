@@ -143,7 +143,7 @@ describe("after an earlier expiry has used up the sweep budget", () => {
     bench.acquire("h", "wait", { waitMs: 6_500 });
     bench.time = 6_500;
 
-    const key = { name: "k", seen: 0, fate: "new", value: [], leaseMs: undefined } as const;
+    const key = { name: "k", seen: 0, effect: "new", value: [], leaseMs: undefined } as const;
     expect(bench.do({ kind: "change-keys", keys: [key] }).kind).toBe("keys-changed");
   });
 

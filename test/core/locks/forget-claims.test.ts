@@ -2,7 +2,7 @@
 import { expect, it } from "vitest";
 import { createPrng } from "../../../src/base/prng.ts";
 import { newestVersion } from "../../../src/core/locks/machine.ts";
-import { consumerBytes, liveBytes, recordBytes } from "../../../src/core/locks/memory-usage.ts";
+import { liveBytes, realmBytes, recordBytes } from "../../../src/core/locks/memory-usage.ts";
 import { imageOf } from "../../../src/core/locks/snapshot/image.ts";
 import { ImageReader } from "../../../src/core/locks/snapshot/image-reader.ts";
 import { scaled } from "../../support/scale.ts";
@@ -82,12 +82,12 @@ it.each(["acknowledges", "closes"])("a token is charged for an unseen end until 
   reader.begin(newestVersion);
   for (const record of imageOf(b.state)) reader.add(record);
   for (const state of [b.state, reader.end()])
-    expect(consumerBytes(state, realm)).toBe(idle + recordBytes.unpackedClaim);
+    expect(realmBytes(state, realm)).toBe(idle + recordBytes.unpackedClaim);
 
   if (how === "closes") b.close("s");
   else b.keepAlive("s", b.session("s").lastRenewal);
 
-  expect(consumerBytes(b.state, realm)).toBe(how === "closes" ? 0 : idle);
+  expect(realmBytes(b.state, realm)).toBe(how === "closes" ? 0 : idle);
 });
 
 it("no memory stays charged once all sessions, claims and lock-delays have ended", () => {
@@ -97,10 +97,10 @@ it("no memory stays charged once all sessions, claims and lock-delays have ended
   b.open("s", { realm, metadata: [["a", "b"]] });
   b.acquire("s", "c", { owner: "o", lockDelayMs: 60_000 });
   b.advance(50_000);
-  expect([...b.state.consumers]).toEqual([[realm, { bytes: 1_000, textLength: 0 }]]);
+  expect([...b.state.realmMemory]).toEqual([[realm, { bytes: 1_000, textLength: 0 }]]);
 
   b.advance(100_000);
 
-  expect([b.state.consumers.size, b.state.idleHolds.sizeOf(realm)]).toEqual([0, 0]);
+  expect([b.state.realmMemory.size, b.state.idleHolds.sizeOf(realm)]).toEqual([0, 0]);
   expect(b.state.recordBytes).toEqual({ sessions: 0, claims: 0, barriers: 0 });
 });

@@ -3,7 +3,7 @@ import fc from "fast-check";
 
 import type { ResourceRequest } from "../../../src/core/locks/commands.ts";
 import type { Outcome } from "../../../src/core/locks/outcomes.ts";
-import type { Claim, LockState } from "../../../src/core/locks/records.ts";
+import type { Claim, MachineState } from "../../../src/core/locks/records.ts";
 import type { Settings } from "../../../src/core/locks/settings.ts";
 import {
   notesVersion,
@@ -327,7 +327,7 @@ export const history: fc.Arbitrary<readonly Step[]> = fc
 /**
  * Returns a state that contains every kind of record: holders, waiters, ended holds, barriers and tombstones.
  */
-export function busy(): LockState {
+export function busy(): MachineState {
   const { bench } = play(
     [
       ...Array.from({ length: 12 }, (_, i) => ({

@@ -8,7 +8,7 @@ import { SnapshotDecoder, SnapshotEncoder } from "../../../src/core/codec/snapsh
 import { checkLockState } from "../../../src/core/locks/invariants.ts";
 import { apply, newestVersion } from "../../../src/core/locks/machine.ts";
 import { createLockState, tableOf } from "../../../src/core/locks/packed/state.ts";
-import type { LockState } from "../../../src/core/locks/records.ts";
+import type { MachineState } from "../../../src/core/locks/records.ts";
 import { stateHash } from "../../../src/core/locks/snapshot/hash.ts";
 import { type ClaimImage, type ImageRecord, imageOf } from "../../../src/core/locks/snapshot/image.ts";
 import { ImageError, ImageReader } from "../../../src/core/locks/snapshot/image-reader.ts";
@@ -29,7 +29,7 @@ function copyOf(records: Iterable<ImageRecord>): readonly ImageRecord[] {
 }
 
 /** Restores a state from records through the snapshot encoder and decoder. */
-function restore(records: Iterable<ImageRecord>, version = 1): LockState {
+function restore(records: Iterable<ImageRecord>, version = 1): MachineState {
   const reader = new ImageReader();
   // The version is stored in the snapshot header, not in the image.
   reader.begin(version);
@@ -124,7 +124,7 @@ describe("a state image", () => {
   });
 
   it("restores sessions and claims with the same property order that the lock machine uses", () => {
-    const shapes = (state: LockState): readonly string[] => {
+    const shapes = (state: MachineState): readonly string[] => {
       const sessions = [...state.sessions.values(), ...state.tombstones.values()];
       const records = [...sessions, ...state.claims.values()];
       return [...new Set(records.map((record) => Object.keys(record).join(" ")))];

@@ -9,7 +9,7 @@ import { decodeImageRecord, encodeImageRecord } from "../../../src/core/codec/im
 import type { KeyChange } from "../../../src/core/locks/commands.ts";
 import { apply, timeLogIntervalMs } from "../../../src/core/locks/machine.ts";
 import type { Outcome } from "../../../src/core/locks/outcomes.ts";
-import type { LockState } from "../../../src/core/locks/records.ts";
+import type { MachineState } from "../../../src/core/locks/records.ts";
 import { stateHash } from "../../../src/core/locks/snapshot/hash.ts";
 import { imageOf } from "../../../src/core/locks/snapshot/image.ts";
 import { ImageReader } from "../../../src/core/locks/snapshot/image-reader.ts";
@@ -18,14 +18,14 @@ import { check } from "../../support/prop.ts";
 import { scaled } from "../../support/scale.ts";
 import { Bench } from "./bench.ts";
 
-type KeyChangeSpec = Pick<KeyChange, "name" | "fate"> & {
+type KeyChangeSpec = Pick<KeyChange, "name" | "effect"> & {
   readonly value?: string;
   readonly leaseMs?: KeyChange["leaseMs"];
 };
 
-function keyChangeOf(bench: Bench, { name, fate, value, leaseMs }: KeyChangeSpec): KeyChange {
+function keyChangeOf(bench: Bench, { name, effect, value, leaseMs }: KeyChangeSpec): KeyChange {
   const seen = bench.state.resources.get(name)?.revision ?? 0;
-  return { name, seen, fate, value: value === undefined ? [] : [["value", value]], leaseMs };
+  return { name, seen, effect, value: value === undefined ? [] : [["value", value]], leaseMs };
 }
 
 function change(bench: Bench, ...keys: readonly KeyChangeSpec[]): Outcome {
@@ -36,7 +36,7 @@ function holdOf({ state }: Bench, name: string) {
   return state.resources.get(name)?.holders.first();
 }
 
-function copyOf(state: LockState): LockState {
+function copyOf(state: MachineState): MachineState {
   const reader = new ImageReader({ idleEntries: 2 });
   reader.begin(state.version);
   for (const record of imageOf(state)) {
@@ -46,7 +46,7 @@ function copyOf(state: LockState): LockState {
   return reader.end();
 }
 
-const taken = { fate: "new", value: "me", leaseMs: 5_000 } as const;
+const taken = { effect: "new", value: "me", leaseMs: 5_000 } as const;
 
 describe("a Redis key", () => {
   it("blocks other claims until its lease expires, and then leaves no record", () => {
@@ -70,13 +70,13 @@ describe("a Redis key", () => {
     change(bench, { name: "a", ...taken });
     const first = holdOf(bench, "a")?.grant?.fence ?? 0;
     bench.advance(4_000);
-    change(bench, { name: "a", fate: "changed", value: "you", leaseMs: 3_000 });
+    change(bench, { name: "a", effect: "changed", value: "you", leaseMs: 3_000 });
     bench.advance(2_999);
     const changed = holdOf(bench, "a");
-    change(bench, { name: "a", fate: "changed", value: "you", leaseMs: undefined });
+    change(bench, { name: "a", effect: "changed", value: "you", leaseMs: undefined });
     bench.advance(1_000_000);
     const lasting = holdOf(bench, "a");
-    change(bench, { name: "a", fate: "new", value: "third" });
+    change(bench, { name: "a", effect: "new", value: "third" });
 
     expect(changed).toMatchObject({ grant: { fence: first }, terms: { metadata: [["value", "you"]] } });
     expect(lasting?.grant?.fence).toBe(first);
@@ -89,7 +89,7 @@ describe("a Redis key", () => {
     bench.open("s");
     bench.acquire("s", "c", { waitMs: 60_000 });
 
-    const outcome = change(bench, { name: "a", fate: "freed" });
+    const outcome = change(bench, { name: "a", effect: "freed" });
 
     expect(outcome).toEqual({ kind: "keys-changed" });
     expect(bench.state.claims.get("c")?.state).toBe("held");
@@ -127,7 +127,7 @@ describe("a change-keys command", () => {
     bench.open("s");
     const keys = [
       keyChangeOf(bench, { name: "a", ...taken }),
-      keyChangeOf(bench, { name: "b", fate: "same" }),
+      keyChangeOf(bench, { name: "b", effect: "same" }),
       keyChangeOf(bench, { name: "c", ...taken }),
     ];
     interfere(bench);
@@ -144,7 +144,7 @@ describe("a change-keys command", () => {
     bench.acquire("s", "d", { lock: "key", waitMs: 60_000 });
     const { fence } = bench.state;
 
-    for (const [name, fate] of [
+    for (const [name, effect] of [
       ["http", "freed"],
       ["http", "changed"],
       ["http", "new"],
@@ -152,7 +152,7 @@ describe("a change-keys command", () => {
       ["free", "freed"],
       ["free", "changed"],
     ] as const)
-      expect(change(bench, { name, fate, value: "me" })).toEqual({ kind: "keys-moved" });
+      expect(change(bench, { name, effect, value: "me" })).toEqual({ kind: "keys-moved" });
     expect(bench.state.fence).toBe(fence);
   });
 
@@ -161,7 +161,7 @@ describe("a change-keys command", () => {
     change(bench, { name: "a", ...taken }, { name: "b", ...taken });
 
     const full = change(bench, { name: "c", ...taken });
-    const inPlace = change(bench, { name: "a", fate: "freed" }, { name: "c", ...taken });
+    const inPlace = change(bench, { name: "a", effect: "freed" }, { name: "c", ...taken });
     bench.time += 5_000;
     const later = change(bench, { name: "d", ...taken }, { name: "e", ...taken });
 
@@ -175,9 +175,9 @@ function toValidChange(bench: Bench, key: KeyChangeSpec): KeyChangeSpec {
   const { holders, queue } = bench.state.resources.get(key.name) ?? {};
   const holder = holders?.first();
   if (holder === undefined)
-    return { ...key, fate: queue === undefined && key.fate !== "same" ? "new" : "same" };
-  const isBypassing = key.fate === "new" && (queue?.size ?? 0) > 0;
-  return holder.id.startsWith("key:") && !isBypassing ? key : { ...key, fate: "same" };
+    return { ...key, effect: queue === undefined && key.effect !== "same" ? "new" : "same" };
+  const isBypassing = key.effect === "new" && (queue?.size ?? 0) > 0;
+  return holder.id.startsWith("key:") && !isBypassing ? key : { ...key, effect: "same" };
 }
 
 /** The harness checks every invariant after each entry. */
@@ -188,7 +188,7 @@ it("any mix of Redis keys and other claims behaves the same after a snapshot is 
       keys: fc.uniqueArray(
         fc.record({
           name,
-          fate: fc.constantFrom("same" as const, "freed" as const, "changed" as const, "new" as const),
+          effect: fc.constantFrom("same" as const, "freed" as const, "changed" as const, "new" as const),
           value: fc.constantFrom("me", "you"),
           leaseMs: fc.constantFrom(undefined, 1, 700, 5_000),
         }),

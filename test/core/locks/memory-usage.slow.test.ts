@@ -47,7 +47,7 @@ it.each<[string, (b: Bench, i: number) => unknown]>([
     (b) =>
       b.do({
         kind: "change-keys",
-        keys: [{ name: unique(), seen: 0, fate: "new", value: [["value", unique()]], leaseMs: 60_000 }],
+        keys: [{ name: unique(), seen: 0, effect: "new", value: [["value", unique()]], leaseMs: 60_000 }],
       }),
   ],
   ["sessions", (b) => b.open(unique())],

@@ -5,7 +5,12 @@ import { barrierEnd } from "../../../src/core/locks/barriers.ts";
 import { apply } from "../../../src/core/locks/machine.ts";
 import { delayedResources, oldestHolds, oldestWaits, sinceOf } from "../../../src/core/locks/oldest.ts";
 import { createLockState, tableOf } from "../../../src/core/locks/packed/state.ts";
-import { type Barrier, type Claim, queueOrderOf, type Resource } from "../../../src/core/locks/records.ts";
+import {
+  type Barrier,
+  type Claim,
+  type LiveResource,
+  queueOrderOf,
+} from "../../../src/core/locks/records.ts";
 import { check } from "../../support/prop.ts";
 import { finishScan } from "../../support/scan.ts";
 import { Bench } from "./bench.ts";
@@ -22,7 +27,7 @@ it("the list of resources blocked by a lost hold matches a full scan", () => {
         const claim = [...state.claims.values()].find(({ grant }) => grant?.fence === fence);
         return claim?.end?.reason !== "released" && claim?.end?.reason !== "session-closed";
       };
-      const isBlocked = ({ holders, barriers }: Resource): boolean =>
+      const isBlocked = ({ holders, barriers }: LiveResource): boolean =>
         holders.size === 0 &&
         [...barriers].some((barrier) => barrierEnd(barrier) > state.now && isLost(barrier));
       const expected = [...state.resources.values()].filter(isBlocked).map(({ name }) => name);
@@ -86,7 +91,7 @@ it.each([0, 1_000])(
       ["pool", "members"],
       ["lock", "value"],
     ] as const) {
-      const key = { name, seen: 0, fate: "new", value: [[kind, "[]"]], leaseMs: undefined } as const;
+      const key = { name, seen: 0, effect: "new", value: [[kind, "[]"]], leaseMs: undefined } as const;
       bench.do({ kind: "change-keys", keys: [key] });
     }
     const state = createLockState({ idleEntries });

@@ -3,7 +3,7 @@ import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { apply } from "../../../src/core/locks/machine.ts";
 import { createLockState, tableOf } from "../../../src/core/locks/packed/state.ts";
-import type { LockState } from "../../../src/core/locks/records.ts";
+import type { MachineState } from "../../../src/core/locks/records.ts";
 import { stateHash } from "../../../src/core/locks/snapshot/hash.ts";
 import { imageOf } from "../../../src/core/locks/snapshot/image.ts";
 import { heapUsed } from "../../support/garbage.ts";
@@ -14,7 +14,7 @@ import { history, play } from "./histories.ts";
 
 const packImmediately = { idleEntries: 0 };
 
-function packedIn(state: LockState): number {
+function packedIn(state: MachineState): number {
   return tableOf(state).held.size;
 }
 

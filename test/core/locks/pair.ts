@@ -5,7 +5,7 @@
 import { barrierEnd } from "../../../src/core/locks/barriers.ts";
 import { countKeys } from "../../../src/core/locks/once-keys.ts";
 import type { Outcome } from "../../../src/core/locks/outcomes.ts";
-import type { Claim, LockState } from "../../../src/core/locks/records.ts";
+import type { Claim, MachineState } from "../../../src/core/locks/records.ts";
 import { type AcquireOptions, Bench, firstFence } from "./bench.ts";
 import { describe as describeClaim, Model, type ModelAcquire } from "./model.ts";
 
@@ -72,7 +72,7 @@ export class Pair {
 }
 
 /** Describes all visible live state, in a format that the model can also produce. */
-function visibleStateOf(state: LockState): readonly string[] {
+function visibleStateOf(state: MachineState): readonly string[] {
   const seen: string[] = [];
   for (const s of state.sessions.values()) {
     const unseen = s.unseenEnds.map(({ id, end }) => `${id}:${end?.reason}`).join();

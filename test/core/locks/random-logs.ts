@@ -319,10 +319,10 @@ export class RandomLog {
     const { pick } = this.#random;
     const lock = this.bench.state.resources.get(name);
     const holder: Claim | undefined = lock?.holders.first();
-    const fate =
+    const effect =
       holder !== undefined && isKey(holder) ? pick(["same", "freed", "changed", "new"] as const) : "new";
     const leaseMs = pick([undefined, 300, 1_000, 3_000]);
-    return { name, seen: lock?.revision ?? 0, fate, value: [["v", "1"]], leaseMs };
+    return { name, seen: lock?.revision ?? 0, effect, value: [["v", "1"]], leaseMs };
   }
 }
 

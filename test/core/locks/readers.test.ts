@@ -2,7 +2,7 @@
 import { afterAll, beforeAll, expect, it } from "vitest";
 import { routes } from "../../../src/api/routes.ts";
 import { tableOf } from "../../../src/core/locks/packed/state.ts";
-import type { LockState } from "../../../src/core/locks/records.ts";
+import type { MachineState } from "../../../src/core/locks/records.ts";
 import { handlers } from "../../../src/server/frontend/handlers/routes/table.ts";
 import type { Proposal } from "../../../src/server/node/contract.ts";
 import { appFor, type MemberFixture, startMember } from "../../server/frontend/http/harness.ts";
@@ -14,7 +14,7 @@ let member: MemberFixture;
 let app: ReturnType<typeof appFor>["app"];
 
 function packed(): number {
-  return tableOf(member.node.staleView().state as LockState).held.size;
+  return tableOf(member.node.staleView().state as MachineState).held.size;
 }
 
 function propose(proposal: Proposal): Promise<void> {

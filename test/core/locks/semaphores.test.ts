@@ -1,6 +1,6 @@
 /** Tests semaphores (Guarantees §5), with one test per rule. */
 import { describe, expect, it } from "vitest";
-import type { Semaphore } from "../../../src/core/locks/records.ts";
+import type { LiveSemaphore } from "../../../src/core/locks/records.ts";
 import { Bench } from "./bench.ts";
 
 function bench(settings: ConstructorParameters<typeof Bench>[0] = {}): Bench {
@@ -16,7 +16,7 @@ function used({ state }: Bench): {
   readonly held: number;
   readonly cooling: number;
 } {
-  const { capacity, held, cooling } = state.resources.get("p") as Semaphore;
+  const { capacity, held, cooling } = state.resources.get("p") as LiveSemaphore;
   return { capacity, held, cooling };
 }
 

@@ -100,7 +100,7 @@ describe("a token's claims", () => {
 it("all Redis keys share one claim quota, equal to the quota of a single token", () => {
   const b = bench({ claims: 10, claimsPerSession: 10 });
   b.open("s", { realm: b.token("ci") });
-  const key = (name: string) => ({ name, seen: 0, fate: "new", value: [], leaseMs: undefined }) as const;
+  const key = (name: string) => ({ name, seen: 0, effect: "new", value: [], leaseMs: undefined }) as const;
   const keys = Array.from({ length: 9 }, (_, i) => key(`k${i}`));
 
   expect(b.do({ kind: "change-keys", keys: [...keys, key("k9")] })).toMatchObject({ kind: "quota", max: 9 });

@@ -19,10 +19,13 @@ it("textLength counts only the strings of live sessions and claims", () => {
   b.acquire("s", "refused", { metadata });
   record();
   const key = { name: "k", seen: 0, leaseMs: undefined } as const;
-  b.do({ kind: "change-keys", keys: [{ ...key, fate: "new", value: [["value", "12345"]] }] });
+  b.do({ kind: "change-keys", keys: [{ ...key, effect: "new", value: [["value", "12345"]] }] });
   record();
   const { revision } = b.state;
-  b.do({ kind: "change-keys", keys: [{ ...key, seen: revision, fate: "changed", value: [["value", "1"]] }] });
+  b.do({
+    kind: "change-keys",
+    keys: [{ ...key, seen: revision, effect: "changed", value: [["value", "1"]] }],
+  });
   record();
   b.release("s", "c");
   record();

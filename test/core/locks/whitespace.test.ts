@@ -65,7 +65,7 @@ describe("a Redis key with whitespace around its name", () => {
   const setKey = (b: Bench) =>
     b.do({
       kind: "change-keys",
-      keys: [{ name: "job ", seen: 0, fate: "new", value: [["value", "x"]], leaseMs: 5_000 }],
+      keys: [{ name: "job ", seen: 0, effect: "new", value: [["value", "x"]], leaseMs: 5_000 }],
     });
 
   it("can no longer be created", () => {

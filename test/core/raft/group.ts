@@ -15,8 +15,8 @@ import type {
   LogIndex,
   Message,
   RaftOutput,
+  RaftTerm,
   ReadReady,
-  Term,
   TraceEvent,
   WriteJob,
 } from "../../../src/core/raft/types.ts";
@@ -29,7 +29,7 @@ export interface Packet {
 }
 
 /** Builds a log with one entry for each given term. */
-export function logOf(terms: readonly Term[], time = 0): readonly Entry[] {
+export function logOf(terms: readonly RaftTerm[], time = 0): readonly Entry[] {
   const entries: Entry[] = [];
   let chain = chainStart;
   for (const [i, term] of terms.entries()) {
@@ -130,7 +130,7 @@ export interface GroupOptions {
   readonly config?: Partial<RaftConfig>;
   /** Each member's initial log terms and current term. Defaults to an empty log in term 0. */
   readonly start?: Readonly<
-    Record<string, { readonly log?: readonly Term[]; readonly term?: Term; readonly vote?: string }>
+    Record<string, { readonly log?: readonly RaftTerm[]; readonly term?: RaftTerm; readonly vote?: string }>
   >;
 }
 
@@ -303,7 +303,7 @@ export class Group {
 
   /** Returns the member that is leader in the highest term, if any. */
   leader(): string | undefined {
-    let best: { readonly id: string; readonly term: Term } | undefined;
+    let best: { readonly id: string; readonly term: RaftTerm } | undefined;
     for (const id of this.members.keys()) {
       const { role, currentTerm } = this.raft(id).status();
       if (role === "leader" && currentTerm > (best?.term ?? -1)) best = { id, term: currentTerm };
@@ -336,7 +336,7 @@ export class Group {
     return found;
   }
 
-  terms(id: string): readonly Term[] {
+  terms(id: string): readonly RaftTerm[] {
     return this.at(id).entries.map((entry) => entry.term);
   }
 

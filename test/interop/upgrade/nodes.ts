@@ -5,7 +5,7 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { present } from "../../../src/base/assert.ts";
-import type { LockState } from "../../../src/core/locks/records.ts";
+import type { MachineState } from "../../../src/core/locks/records.ts";
 import { SnapshotReader } from "../../../src/server/node/snapshot-reader.ts";
 import { bodyOf, type Cluster, type ClusterNode, eventually } from "../../support/cluster.ts";
 import type { Api } from "./api.ts";
@@ -66,7 +66,7 @@ export async function versionOf(node: ClusterNode): Promise<number> {
   return readSnapshot(await takeSnapshot(node)).version;
 }
 
-export function readSnapshot(path: string): LockState {
+export function readSnapshot(path: string): MachineState {
   const reader = new SnapshotReader();
   reader.add(readFileSync(path));
   return reader.end().state;

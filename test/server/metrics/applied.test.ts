@@ -60,7 +60,7 @@ describe("session metrics", () => {
     counted.run((bench) =>
       bench.do({
         kind: "change-keys",
-        keys: [{ name: "a", seen: 0, fate: "new", value: [], leaseMs: undefined }],
+        keys: [{ name: "a", seen: 0, effect: "new", value: [], leaseMs: undefined }],
       }),
     );
 

@@ -96,7 +96,7 @@ describe("the change history", () => {
     const set = (change: "new" | "changed" | "freed"): void =>
       machine.run(() => {
         const seen = machine.state.resources.get("k")?.revision ?? 0;
-        const keys = [{ name: "k", seen, fate: change, value: [], leaseMs: 9_000 } as const];
+        const keys = [{ name: "k", seen, effect: change, value: [], leaseMs: 9_000 } as const];
         expect(machine.do({ kind: "change-keys", keys }).kind).toBe("keys-changed");
       });
     set("new");
@@ -111,10 +111,10 @@ describe("the change history", () => {
     for (const [i, text] of ["a", "a", "b"].entries())
       machine.run(() => {
         const seen = machine.state.resources.get("k")?.revision ?? 0;
-        const fate = i === 0 ? "new" : "changed";
+        const effect = i === 0 ? "new" : "changed";
         machine.do({
           kind: "change-keys",
-          keys: [{ name: "k", seen, fate, value: [["value", text]], leaseMs: 9_000 }],
+          keys: [{ name: "k", seen, effect, value: [["value", text]], leaseMs: 9_000 }],
         });
       });
 

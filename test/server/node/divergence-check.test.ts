@@ -3,7 +3,7 @@
  * they apply the same entries but reach different states.
  */
 import { describe, expect, it } from "vitest";
-import type { Tally } from "../../../src/core/codec/message.ts";
+import type { TallyMessage } from "../../../src/core/codec/message.ts";
 import { createLockState } from "../../../src/core/locks/packed/state.ts";
 import { createConfiguration, jointOf } from "../../../src/core/raft/configuration.ts";
 import {
@@ -16,15 +16,15 @@ import { DriverFixture } from "./harness.ts";
 const three = createConfiguration(["n1", "n2", "n3"]);
 
 /** Applies no-op entries `from` through `to` and returns the last tally produced. */
-function applied(check: DivergenceCheck, from: number, to: number, fence = 0): Tally | undefined {
+function applied(check: DivergenceCheck, from: number, to: number, fence = 0): TallyMessage | undefined {
   const state = { ...createLockState(), fence };
-  let last: Tally | undefined;
+  let last: TallyMessage | undefined;
   for (let index = from; index <= to; index++)
     last = check.recordApplied(index, { kind: "done" }, [], state) ?? last;
   return last;
 }
 
-const differing = (tally: Tally | undefined, by = 1): Tally => ({
+const differing = (tally: TallyMessage | undefined, by = 1): TallyMessage => ({
   kind: "tally",
   index: tally?.index ?? spanEntries,
   hash: (tally?.hash ?? 0) + by,

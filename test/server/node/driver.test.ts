@@ -5,7 +5,7 @@
 import { setImmediate } from "node:timers/promises";
 import { describe, expect, it } from "vitest";
 import { NewerVersionError } from "../../../src/core/locks/machine.ts";
-import type { LockState } from "../../../src/core/locks/records.ts";
+import type { MachineState } from "../../../src/core/locks/records.ts";
 import { chainOf } from "../../../src/core/raft/chain.ts";
 import { createConfiguration, encodeConfiguration } from "../../../src/core/raft/configuration.ts";
 import type { Entry } from "../../../src/core/raft/types.ts";
@@ -43,7 +43,7 @@ describe("cluster bootstrap", () => {
 describe("a cluster restored from a backup", () => {
   it("bootstraps with the same settings and a higher fencing token derived from the wall clock", () => {
     const old = new DriverFixture({ settings: { lockDelayMs: 77 } }).lead();
-    const state = old.node.staleView().state as LockState;
+    const state = old.node.staleView().state as MachineState;
     Object.assign(state, { clusterId: "the old one", fence: 5 });
     const last = { index: state.revision, term: 1, time: state.now, chain: 1 };
     const configuration = { index: 0, configuration: createConfiguration(["n1@1"]) };
@@ -929,7 +929,7 @@ describe("driver limits", () => {
 
   it("a command larger than the peer message limit is never written", () => {
     const fixture = new DriverFixture().lead();
-    const key = { seen: 0, fate: "new", leaseMs: undefined } as const;
+    const key = { seen: 0, effect: "new", leaseMs: undefined } as const;
     const keysOf = (count: number) =>
       Array.from({ length: count }, (_, i) => ({
         ...key,

@@ -14,7 +14,7 @@ import {
 import { SnapshotEncoder } from "../../../src/core/codec/snapshot.ts";
 import { NewerVersionError, newestVersion } from "../../../src/core/locks/machine.ts";
 import { createLockState } from "../../../src/core/locks/packed/state.ts";
-import type { LockState } from "../../../src/core/locks/records.ts";
+import type { MachineState } from "../../../src/core/locks/records.ts";
 import { stateHash } from "../../../src/core/locks/snapshot/hash.ts";
 import { imageOf } from "../../../src/core/locks/snapshot/image.ts";
 import { emptyBoundary } from "../../../src/core/raft/chain.ts";
@@ -69,7 +69,7 @@ function recorded(): { readonly entries: readonly Entry[]; readonly hash: string
   }
   return {
     entries: fixture.applied.map(({ entry }) => entry),
-    hash: stateHash(fixture.node.staleView().state as LockState),
+    hash: stateHash(fixture.node.staleView().state as MachineState),
   };
 }
 
@@ -1054,7 +1054,7 @@ describe("a node", () => {
 
   it("stops instead of compacting its log if a snapshot from memory cannot be loaded", () => {
     const { disk, fixture } = run(1);
-    (fixture.node.staleView().state as LockState).acknowledged.add("no such claim");
+    (fixture.node.staleView().state as MachineState).acknowledged.add("no such claim");
 
     fixture.node.snapshot(() => undefined);
     disk.settle();

@@ -27,11 +27,11 @@ function fullLeader() {
     fixture.settle();
     return box.reply?.kind;
   };
-  const setKey = (fate: "new" | "changed", value: string) => {
+  const setKey = (effect: "new" | "changed", value: string) => {
     const seen = fixture.node.staleView().state.resources.get("k")?.revision ?? 0;
     return propose({
       kind: "change-keys",
-      keys: [{ name: "k", seen, fate, value: [["value", value]], leaseMs: 1_000 }],
+      keys: [{ name: "k", seen, effect, value: [["value", value]], leaseMs: 1_000 }],
     });
   };
   expect([propose(open), propose(acquire), setKey("new", text)]).toEqual(["applied", "applied", "applied"]);

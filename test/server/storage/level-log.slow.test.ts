@@ -3,8 +3,7 @@ import { join } from "node:path";
 import { Level } from "level";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { present } from "../../../src/base/assert.ts";
-import { checkLevelLogs, scanLevelLog } from "../../../src/server/storage/level-log.ts";
-import { logNumberOf } from "../../../src/server/storage/level-manifest.ts";
+import { checkLevelLogs, logNumberOf, scanLevelLog } from "../../../src/server/storage/level-log.ts";
 import { shareOf } from "../../support/scale.ts";
 import { type TemporaryDirectory, temporaryDirectory } from "../../support/temporary-directory.ts";
 

@@ -4,7 +4,11 @@ import { Duplex } from "node:stream";
 import { setImmediate as turn } from "node:timers/promises";
 import { afterEach, beforeEach, describe, expect, it, vi } from "vitest";
 import { encodeMessage } from "../../../src/core/codec/message.ts";
-import { Connection, type ConnectionOwner, encodePing } from "../../../src/server/transport/connection.ts";
+import {
+  type ConnectionOwner,
+  encodePing,
+  PeerConnection,
+} from "../../../src/server/transport/connection.ts";
 import { encodeHello } from "../../../src/server/transport/hello.ts";
 import { type FrameKind, Link } from "../../../src/server/transport/link.ts";
 import { defaultLimits } from "../../../src/server/transport/options.ts";
@@ -48,7 +52,7 @@ function start(direction: "in" | "out", isSecure = false) {
   };
   const target = direction === "out" ? "n2" : undefined;
   const options = { direction, target, handshakeTimeoutMs: 1_000, isSecure, limits: defaultLimits };
-  const connection = new Connection(socket as Socket, options, owner);
+  const connection = new PeerConnection(socket as Socket, options, owner);
   const frames: FrameKind[] = [];
   const link = new Link(far, defaultLimits, { frame: (kind) => frames.push(kind), closed() {} });
   /** Delivers a frame. It takes one turn to be written, and so does the reply. */

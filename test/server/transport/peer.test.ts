@@ -2,7 +2,7 @@ import { EventEmitter } from "node:events";
 import type { Socket } from "node:net";
 import { performance } from "node:perf_hooks";
 import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from "vitest";
-import type { Connection } from "../../../src/server/transport/connection.ts";
+import type { PeerConnection } from "../../../src/server/transport/connection.ts";
 import { Peer } from "../../../src/server/transport/peer.ts";
 import { incarnationOf } from "./net.ts";
 
@@ -10,7 +10,7 @@ import { incarnationOf } from "./net.ts";
 interface Dial {
   readonly socket: EventEmitter;
   /** The connection that the peer's owner created once the socket connected. */
-  connection: Connection | undefined;
+  connection: PeerConnection | undefined;
 }
 
 const member = `n2@${incarnationOf("n2")}`;
@@ -59,16 +59,16 @@ class FakeSocket extends EventEmitter {
 }
 
 /** Creates a connection that is long established, unless `openedAtMs` is given. */
-function connection(direction: "out" | "in", openedAtMs = performance.now() - 10_000): Connection {
-  const self: Partial<Connection> = {
+function connection(direction: "out" | "in", openedAtMs = performance.now() - 10_000): PeerConnection {
+  const self: Partial<PeerConnection> = {
     direction,
     member,
     openedAtMs,
     lastFrameAtMs: openedAtMs,
     ping: () => 1,
-    destroy: () => peer.closed(self as Connection),
+    destroy: () => peer.closed(self as PeerConnection),
   };
-  return self as Connection;
+  return self as PeerConnection;
 }
 
 const last = (): Dial => dials.at(-1) as Dial;
@@ -76,10 +76,10 @@ const fail = (dial: Dial, code: string): void => {
   dial.socket.emit("error", Object.assign(new Error(code), { code }));
   dial.socket.emit("close");
 };
-const establish = (dial: Dial): Connection => {
+const establish = (dial: Dial): PeerConnection => {
   dial.socket.emit("connect");
-  peer.opened(dial.connection as Connection);
-  return dial.connection as Connection;
+  peer.opened(dial.connection as PeerConnection);
+  return dial.connection as PeerConnection;
 };
 
 describe("detecting a peer's process exit", () => {
@@ -114,7 +114,7 @@ describe("detecting a peer's process exit", () => {
     vi.advanceTimersByTime(1000);
     vi.advanceTimersByTime(250);
     last().socket.emit("connect");
-    peer.closed(last().connection as Connection);
+    peer.closed(last().connection as PeerConnection);
 
     expect(dials).toHaveLength(3);
     expect(lost).toEqual([]);
@@ -295,7 +295,7 @@ describe("a peer's connections", () => {
       destroy: vi.fn(),
     }));
 
-    for (const one of inbound) peer.opened(one as unknown as Connection);
+    for (const one of inbound) peer.opened(one as unknown as PeerConnection);
 
     expect(inbound.map(({ destroy }) => destroy.mock.calls.length)).toEqual([1, 0]);
     expect([peer.sender, peer.http, peer.status().revision]).toEqual([outbound, "h:5", 7]);
@@ -305,7 +305,7 @@ describe("a peer's connections", () => {
     const inbound = connection("in");
     peer.opened(inbound);
     last().socket.emit("connect");
-    const calls = [vi.spyOn(inbound, "ping"), vi.spyOn(last().connection as Connection, "destroy")];
+    const calls = [vi.spyOn(inbound, "ping"), vi.spyOn(last().connection as PeerConnection, "destroy")];
 
     peer.probe();
     peer.reset();

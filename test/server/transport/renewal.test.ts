@@ -4,7 +4,7 @@ import { X509Certificate } from "node:crypto";
 import { expect, it } from "vitest";
 import type { NodeCertificates } from "../../../src/server/certs/folder.ts";
 import { createAuthority, issueMember, validFor } from "../../../src/server/certs/issue.ts";
-import { Renewal } from "../../../src/server/transport/renewal.ts";
+import { ConnectionRenewal } from "../../../src/server/transport/renewal.ts";
 
 const validity = validFor(1, new Date());
 const authorities = {
@@ -20,7 +20,7 @@ const trusting = (...names: (keyof typeof authorities)[]) =>
 
 /** Returns how many seconds after the change an older connection is replaced. */
 function delayOf({ after = trusting("a", "b"), hangMs = 0, silentSeconds = 0 }) {
-  const renewal = new Renewal();
+  const renewal = new ConnectionRenewal();
   renewal.recordChange(trusting("a", "b"), 0);
   renewal.tick(1_000, 0);
   const changedAtMs = 2_000 + hangMs;

@@ -5,7 +5,7 @@ import { elect, run } from "../../../src/cli/commands/run.ts";
 import { createOutput } from "../../../src/cli/output.ts";
 import { createProgram } from "../../../src/cli/program.ts";
 import type { RunHost } from "../../../src/cli/run/host.ts";
-import type { Child, ChildEnd, Launch } from "../../../src/cli/run/process/child.ts";
+import type { ChildEnd, Launch, RunningCommand } from "../../../src/cli/run/process/child.ts";
 import type { Termination } from "../../../src/cli/run/process/watchdog.ts";
 import { type Faults, VirtualProcess, type WorkSpan, type World } from "./world.ts";
 
@@ -123,7 +123,7 @@ export class VirtualRun extends VirtualProcess {
   }
 }
 
-export class VirtualCommand implements Child {
+export class VirtualCommand implements RunningCommand {
   /** No real process has this ID. */
   readonly pid = 2 ** 30;
   readonly ended: Promise<ChildEnd>;

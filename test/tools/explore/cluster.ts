@@ -5,7 +5,7 @@
 
 import { chainOf, chainStart, emptyBoundary } from "../../../src/core/raft/chain.ts";
 import { createConfiguration, noMembers } from "../../../src/core/raft/configuration.ts";
-import type { Entry, MemberId, Message, Term } from "../../../src/core/raft/types.ts";
+import type { Entry, MemberId, Message, RaftTerm } from "../../../src/core/raft/types.ts";
 import { boot, copy, type Disk, type Member, raftOf } from "./core.ts";
 import {
   canWait,
@@ -225,7 +225,7 @@ export class Cluster {
         const { currentTerm, votedFor, role } = receiver.core;
         raftOf(receiver).message(this.scope.ids[from] as string, content);
         const { core: after } = receiver;
-        // The only change allowed is that a pre-candidate withdraws (`tie-break.ts`).
+        // The only change allowed is that a pre-candidate withdraws (`shouldWithdraw`).
         const hasWithdrawn = role === "pre-candidate" && after.role === "follower" && after.hasWithdrawn;
         const isSame =
           after.currentTerm === currentTerm &&
@@ -363,7 +363,7 @@ function permutationsOf(list: readonly number[]): readonly (readonly number[])[]
   return list.flatMap((one, i) => permutationsOf(list.toSpliced(i, 1)).map((rest) => [one, ...rest]));
 }
 
-function logOf(terms: readonly Term[]): readonly Entry[] {
+function logOf(terms: readonly RaftTerm[]): readonly Entry[] {
   let chain = chainStart;
   return terms.map((term, position) => {
     const body = { index: position + 1, term, time: 0, kind: "command", data: new Uint8Array(2) } as const;

@@ -4,7 +4,7 @@
  * on a quorum.
  */
 import { isQuorum } from "../../../src/core/raft/configuration.ts";
-import type { LogIndex, Term } from "../../../src/core/raft/types.ts";
+import type { LogIndex, RaftTerm } from "../../../src/core/raft/types.ts";
 import type { Disk } from "./core.ts";
 import { chainAt, type StepEffects } from "./member.ts";
 import { Numbering } from "./numbering.ts";
@@ -12,9 +12,9 @@ import { Numbering } from "./numbering.ts";
 /** The state that the invariant checks keep between steps. */
 export interface InvariantState {
   /** The terms that had a leader. */
-  readonly led: readonly Term[];
+  readonly led: readonly RaftTerm[];
   /** For each committed index, the entry's chain hash and the term in which the entry was committed. */
-  readonly committed: readonly (readonly [chain: number, term: Term])[];
+  readonly committed: readonly (readonly [chain: number, term: RaftTerm])[];
 }
 
 export class InvariantStates {

@@ -5,7 +5,7 @@
  */
 import { configurationsIn } from "../../../src/core/raft/configuration.ts";
 import type { RaftState } from "../../../src/core/raft/state.ts";
-import type { Configuration, LogIndex, Message, Term } from "../../../src/core/raft/types.ts";
+import type { Configuration, LogIndex, Message, RaftTerm } from "../../../src/core/raft/types.ts";
 import { durabilityViolationOf } from "../../core/raft/promises.ts";
 import {
   copy,
@@ -27,7 +27,7 @@ import type { Scope } from "./scope.ts";
 export interface StepEffects {
   readonly isElected: boolean;
   readonly isLeader: boolean;
-  readonly term: Term;
+  readonly term: RaftTerm;
   readonly log: RaftState["log"];
   readonly committed: readonly (readonly [index: LogIndex, chain: number])[];
   readonly configurations: readonly Configuration[];

@@ -1,5 +1,5 @@
 /**
- * Checks the tie-break (`src/core/raft/tie-break.ts`) from a given state. The leader restarts, and then the election
+ * Checks the tie-break (`src/core/raft/election.ts`) from a given state. The leader restarts, and then the election
  * timers of two members fire together, every time. `recovery.ts` cannot test this, because its randomized timeouts
  * soon separate the campaigns.
  */

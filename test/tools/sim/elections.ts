@@ -1,6 +1,6 @@
 /**
  * Runs one failover of real Raft cores on a network so slow that campaigns collide, to test the tie-break
- * (`src/core/raft/tie-break.ts`). Members may be unfit, have stale logs, or be in a joint configuration. One-way
+ * (`src/core/raft/election.ts`). Members may be unfit, have stale logs, or be in a joint configuration. One-way
  * partitions never heal, but they spare one member that can win.
  */
 import type { Prng } from "../../../src/base/prng.ts";

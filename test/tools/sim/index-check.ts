@@ -4,10 +4,10 @@
  */
 import { assert } from "../../../src/base/assert.ts";
 import { tableOf } from "../../../src/core/locks/packed/state.ts";
-import type { LockState } from "../../../src/core/locks/records.ts";
+import type { MachineState } from "../../../src/core/locks/records.ts";
 
 /** Throws InvariantError unless every packed claim and lock can be found by its key. */
-export function checkIndexes(state: LockState): void {
+export function checkIndexes(state: MachineState): void {
   const { held, ended } = tableOf(state);
   for (const index of [held.byId, held.byName, ended.byId])
     for (let position = 1; position <= index.size; position++) {

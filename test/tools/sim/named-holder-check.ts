@@ -5,7 +5,7 @@
 import { decodeCommand } from "../../../src/core/codec/command.ts";
 import type { ResourceRequest } from "../../../src/core/locks/commands.ts";
 import type { Outcome } from "../../../src/core/locks/outcomes.ts";
-import type { Claim, LockState } from "../../../src/core/locks/records.ts";
+import type { Claim, MachineState } from "../../../src/core/locks/records.ts";
 import { oneHolderVersion } from "../../../src/core/locks/versions.ts";
 import type { Entry } from "../../../src/core/raft/types.ts";
 import { Violation } from "./recorder.ts";
@@ -25,7 +25,7 @@ export class NamedHolderCheck {
   }
 
   /** Checks the state after an entry. Must be called once per entry. */
-  applied(state: LockState, entry: Entry, outcome: Outcome): void {
+  applied(state: MachineState, entry: Entry, outcome: Outcome): void {
     if (state.version < oneHolderVersion) return;
     this.#since ??= state.revision;
     this.#checkTtls(state);
@@ -48,13 +48,13 @@ export class NamedHolderCheck {
   }
 
   /** A retry gets the original response, even if an older version of the lock machine gave it. */
-  #isOldDenial(state: LockState, { data }: Entry): boolean {
+  #isOldDenial(state: MachineState, { data }: Entry): boolean {
     const command = decodeCommand(data);
     const end = command.kind === "acquire" ? state.table.claim(command.claimId)?.end : undefined;
     return end !== undefined && end.revision < this.since;
   }
 
-  #checkTtls(state: LockState): void {
+  #checkTtls(state: MachineState): void {
     for (const { id, createdWallMs, ttlMs } of state.sessions.values()) {
       if (!id.startsWith("as.")) continue;
       const before = this.#lives.get(id);
@@ -87,7 +87,7 @@ function covers(hold: Claim, requested: readonly ResourceRequest[]): boolean {
 }
 
 /** Checks that a named holder gets no new claim for resources that its older hold already covers. */
-function checkCovered(state: LockState, { id, requested, session, end, enqueuedRevision }: Claim): void {
+function checkCovered(state: MachineState, { id, requested, session, end, enqueuedRevision }: Claim): void {
   if (enqueuedRevision < state.revision || (end !== undefined && end.reason !== "refused")) return;
   // A rejection refers the process to the existing hold.
   if (end?.denial !== undefined) return;
@@ -102,7 +102,7 @@ function checkCovered(state: LockState, { id, requested, session, end, enqueuedR
 }
 
 /** Checks that no claim keeps waiting for resources that its named holder has acquired. */
-function checkServed(state: LockState, hold: Claim): void {
+function checkServed(state: MachineState, hold: Claim): void {
   if (!isShared(hold)) return;
   for (const { name } of hold.requested)
     for (const waiting of state.resources.get(name)?.queue ?? [])
@@ -113,7 +113,7 @@ function checkServed(state: LockState, hold: Claim): void {
         );
 }
 
-function isAllFree(state: LockState, { requested }: Claim): boolean {
+function isAllFree(state: MachineState, { requested }: Claim): boolean {
   return requested.every(({ name }) => {
     const resource = state.resources.get(name);
     return (

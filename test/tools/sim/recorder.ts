@@ -14,8 +14,8 @@ import {
   type Claim,
   type ClaimedResource,
   keysSessionId,
-  type LockState,
-  type Resource,
+  type LiveResource,
+  type MachineState,
   type Session,
 } from "../../../src/core/locks/records.ts";
 import { stateHash } from "../../../src/core/locks/snapshot/hash.ts";
@@ -130,7 +130,7 @@ export interface RecorderOptions {
   /** The whole state is hashed and its invariants are checked once per this many entries. */
   readonly wholeEvery: number;
   /** Called once per entry, after the first member applies it. */
-  readonly onFirstApply: (state: LockState, entry: Entry, outcome: Outcome) => void;
+  readonly onFirstApply: (state: MachineState, entry: Entry, outcome: Outcome) => void;
 }
 
 /** What the recorder stores about a granted claim. */
@@ -321,7 +321,7 @@ export class Recorder {
   }
 
   /** Checks that a member's state at a committed index matches that of all other members. */
-  #noteHash(name: string, state: LockState, index: number): void {
+  #noteHash(name: string, state: MachineState, index: number): void {
     const canon = this.#canon[index - 1];
     if (canon === undefined) throw new Error("a member has state for an uncommitted entry");
     const hash = stateHash(state);
@@ -398,7 +398,7 @@ export class Recorder {
   applied(member: SimMember, entry: Entry, outcome: Outcome): void {
     const { driver } = member;
     if (driver === undefined) throw new Error("a crashed member applied an entry");
-    const state = driver.staleView().state as LockState;
+    const state = driver.staleView().state as MachineState;
     // Check previously applied entries less often, because a restart reapplies the whole log.
     const seenUpTo = this.#seenUpTo.get(member) ?? 0;
     const every = this.#o.wholeEvery * (entry.index <= seenUpTo ? 10 : 1);
@@ -488,7 +488,7 @@ export class Recorder {
     this.#voters = voters;
   }
 
-  #checkWhole(state: LockState): void {
+  #checkWhole(state: MachineState): void {
     try {
       checkLockState(state);
       checkIndexes(state);
@@ -498,10 +498,10 @@ export class Recorder {
   }
 
   /** Checks an entry's effects when the first member applies it. */
-  #checkFrontier(state: LockState, index: number): void {
+  #checkFrontier(state: MachineState, index: number): void {
     this.#noteEnds(state);
     this.#checkSessions(state);
-    const granted: { readonly resource: Resource; readonly claim: Claim; readonly fence: number }[] = [];
+    const granted: { readonly resource: LiveResource; readonly claim: Claim; readonly fence: number }[] = [];
     for (const resource of state.resources.values()) {
       this.#checkResource(state, resource);
       for (const claim of resource.holders) {
@@ -548,7 +548,7 @@ export class Recorder {
    * Derives the barriers left by the holds that this entry ended, independently of the lock machine's own
    * barriers.
    */
-  #noteEnds(state: LockState): void {
+  #noteEnds(state: MachineState): void {
     // A claim that was granted and ended by the same entry never appears as held in any state.
     for (const { claim, state: became } of state.changes) {
       if (claim.session.id === keysSessionId) this.#noteKey(claim);
@@ -604,7 +604,7 @@ export class Recorder {
     }
   }
 
-  #checkSessions(state: LockState): void {
+  #checkSessions(state: MachineState): void {
     for (const [ref, id] of this.#live) {
       if (state.sessions.has(id)) continue;
       this.#live.delete(ref);
@@ -633,7 +633,7 @@ export class Recorder {
     return this.#positions.get(id) ?? enqueuedRevision;
   }
 
-  #notePosition(state: LockState, claim: Claim): void {
+  #notePosition(state: MachineState, claim: Claim): void {
     const [newer] = claim.end?.rejection?.blockedBy ?? [];
     // A claim created by this entry had no queue position to pass on. It was resubmitted while a newer claim
     // was already waiting.
@@ -655,7 +655,7 @@ export class Recorder {
     this.#positions.set(newer.claimId, this.#positionOf(claim));
   }
 
-  #checkGrant(state: LockState, resource: Resource, claim: Claim): void {
+  #checkGrant(state: MachineState, resource: LiveResource, claim: Claim): void {
     const { name } = resource;
     const want = wantOf(claim, resource);
     // A shared claim may overtake shared multi-lock claims that are waiting for another resource.
@@ -690,14 +690,14 @@ export class Recorder {
     this.#hold(state, claim, wantOf(claim, claim.resources[0]?.resource).permits);
   }
 
-  #hold(state: LockState, claim: Claim, permits: number): void {
+  #hold(state: MachineState, claim: Claim, permits: number): void {
     const lockDelayMs =
       claim.terms.lockDelayMs ?? claim.session.lockDelayMs ?? state.settings?.lockDelayMs ?? 0;
     this.#held.set(claim.id, { claim, lockDelayMs, permits, slots: slotsOf(claim) });
   }
 
   /** Checks I13 against the slots of other holders and of uncleanly ended holds. */
-  #checkSlots(state: LockState, resource: Resource, claim: Claim): void {
+  #checkSlots(state: MachineState, resource: LiveResource, claim: Claim): void {
     const { name, holders } = resource;
     const slots = slotsOf(claim).get(name);
     if (slots === undefined) return;
@@ -725,7 +725,7 @@ export class Recorder {
   }
 
   /** Checks I8 based only on how earlier holds ended. */
-  #checkBarriers(state: LockState, name: string, { mode }: Holding, claim: Claim): void {
+  #checkBarriers(state: MachineState, name: string, { mode }: Holding, claim: Claim): void {
     const closed = this.#activeBarriers(state, name).filter((each) =>
       this.#isBarrierUp(state, each, "until"),
     );
@@ -749,7 +749,7 @@ export class Recorder {
    * With `by` set to `until`, returns true if the barrier must still be in place. With `latest`, returns true
    * if it may still be in place.
    */
-  #isBarrierUp(state: LockState, { until, handBack }: ExpectedBarrier, by: "until" | "latest"): boolean {
+  #isBarrierUp(state: MachineState, { until, handBack }: ExpectedBarrier, by: "until" | "latest"): boolean {
     if (until > state.now) return true;
     if (handBack === undefined || handBack[by] <= state.now) return false;
     const { sessionId, revision, isNamedHolder } = handBack;
@@ -759,7 +759,7 @@ export class Recorder {
     return session === undefined || session.seen < revision;
   }
 
-  #activeBarriers(state: LockState, name: string): readonly ExpectedBarrier[] {
+  #activeBarriers(state: MachineState, name: string): readonly ExpectedBarrier[] {
     const before = this.#barriers.get(name);
     if (before === undefined || before.length === 0) return [];
     const closed = before.filter((each) => this.#isBarrierUp(state, each, "latest"));
@@ -776,7 +776,7 @@ export class Recorder {
   }
 
   /** Checks a resource's holders and waiters from the records, without using the lock machine's own logic. */
-  #checkResource(state: LockState, resource: Resource): void {
+  #checkResource(state: MachineState, resource: LiveResource): void {
     const { name } = resource;
     const { capacity } = this.#o;
     const holding = Array.from(resource.holders, (holder) => wantOf(holder, resource));
@@ -799,14 +799,14 @@ export class Recorder {
   }
 
   /** Returns the waiters that are not due to expire, in queue order. */
-  #waitingFor({ now }: LockState, { queue }: Resource): readonly Claim[] {
+  #waitingFor({ now }: MachineState, { queue }: LiveResource): readonly Claim[] {
     return [...queue]
       .filter(({ session, waitDeadline = Infinity }) => Math.min(session.expiresAt, waitDeadline) > now)
       .sort((a, b) => this.#positionOf(a) - this.#positionOf(b));
   }
 
   /** Returns true if no holder, barrier or earlier waiter blocks the claim on this resource. */
-  #isFreeFor(state: LockState, resource: Resource, claim: Claim): boolean {
+  #isFreeFor(state: MachineState, resource: LiveResource, claim: Claim): boolean {
     const want = wantOf(claim, resource);
     for (const ahead of this.#waitingFor(state, resource)) {
       if (ahead === claim) break;
@@ -927,9 +927,9 @@ export function isQuorumOf(
   );
 }
 
-function stateOf({ driver }: SimMember): LockState {
+function stateOf({ driver }: SimMember): MachineState {
   if (driver === undefined) throw new Error("cannot read the state of a crashed member");
-  return driver.staleView().state as LockState;
+  return driver.staleView().state as MachineState;
 }
 
 function permitsOf(holdings: readonly Holding[]): number {
@@ -944,7 +944,7 @@ function isOverCommitted(held: readonly Holding[], capacity: number): boolean {
 }
 
 /** Returns the mode and permits that the claim holds or requests on this resource. */
-function wantOf(claim: Claim, resource: Resource | undefined): Holding {
+function wantOf(claim: Claim, resource: LiveResource | undefined): Holding {
   const claimed = claim.resources.find((one) => one.resource === resource);
   if (claimed === undefined) throw new Error("the claim does not include this resource");
   return wanted(claimed);

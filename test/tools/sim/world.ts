@@ -7,7 +7,7 @@
 import { type Identity, memberId, memberName } from "../../../src/base/identity.ts";
 import { createPrng } from "../../../src/base/prng.ts";
 import { newestVersion } from "../../../src/core/locks/machine.ts";
-import { keysSessionId, type LockState } from "../../../src/core/locks/records.ts";
+import { keysSessionId, type MachineState } from "../../../src/core/locks/records.ts";
 import { defaultSettings, type Settings } from "../../../src/core/locks/settings.ts";
 import { stateHash } from "../../../src/core/locks/snapshot/hash.ts";
 import type { PeerStatus } from "../../../src/server/transport/contract.ts";
@@ -856,14 +856,14 @@ export class World implements FaultWorld {
     const abandoned = [...state.sessions.keys()].filter((id) => id !== keysSessionId);
     if (abandoned.length > 0) return `${abandoned.length} abandoned sessions have not expired`;
     if (state.heldCount + state.waitingCount > 0) return "claims without a session";
-    const hash = stateHash(state as LockState);
+    const hash = stateHash(state as MachineState);
     const { voters, outgoing, wished: target } = leader.driver.members().configuration;
     if (outgoing.length + target.length > 0) return "a membership change has not finished";
     for (const member of this.#core) {
       if (member.disk.isRejected || !voters.includes(member.id)) continue;
       const view = member.driver?.staleView();
       if (view === undefined) return `${member.name} is down`;
-      if (view.revision !== revision || stateHash(view.state as LockState) !== hash) {
+      if (view.revision !== revision || stateHash(view.state as MachineState) !== hash) {
         return `${member.name} is at ${view.revision}, the leader at ${revision}`;
       }
     }

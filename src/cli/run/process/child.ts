@@ -25,7 +25,7 @@ export interface ChildEnd {
 }
 
 /** The command and all processes that it has started. */
-export interface Child {
+export interface RunningCommand {
   readonly pid: number;
   /** Resolves when the command itself exits. Its other processes may still be running. */
   readonly ended: Promise<ChildEnd>;
@@ -89,7 +89,7 @@ export function checkCommand(file: string): void {
  * Spawns the command synchronously: no other code runs between the caller's last check and the spawn. Rejects
  * with CliError (126 or 127).
  */
-export async function startChild(launch: Launch): Promise<Child> {
+export async function startChild(launch: Launch): Promise<RunningCommand> {
   const marker = randomBytes(12).toString("hex");
   const environment = withProcessMarker(launch.environment, marker);
   const tree = ProcessTree.create(marker, launch.hasOwnSession);
@@ -116,7 +116,7 @@ function childOf(
   tree: ProcessTree,
   watchdog: Watchdog,
   broadcasts: BroadcastDetector,
-): Child {
+): RunningCommand {
   const ended = new Promise<ChildEnd>((resolve) => {
     child.once("exit", (code, signal) => resolve({ code, signal }));
   });

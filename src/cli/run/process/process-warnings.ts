@@ -1,7 +1,7 @@
 /** Warns about processes that a run cannot control: those of another user, and orphans of a run that is PID 1. */
 import { printable } from "../../../base/printable.ts";
 import type { RunReport } from "../report.ts";
-import type { Child } from "./child.ts";
+import type { RunningCommand } from "./child.ts";
 import { isUnsignalable, processTable } from "./processes.ts";
 
 export interface NamedProcess {
@@ -27,7 +27,7 @@ const scanEveryMsMin = 200;
 const scanEveryMsMax = 30_000;
 
 export class ProcessWarnings {
-  readonly #group: Child;
+  readonly #group: RunningCommand;
   readonly #report: RunReport;
   /** Each is true until its warning has been printed. */
   #watchesUsers: boolean;
@@ -37,7 +37,7 @@ export class ProcessWarnings {
   #scanAtMs: number | undefined;
 
   /** Without `warnsEarly`, another user's process is reported only when a signal fails, so that cron stays quiet. */
-  constructor(group: Child, report: RunReport, warnsEarly: boolean) {
+  constructor(group: RunningCommand, report: RunReport, warnsEarly: boolean) {
     this.#group = group;
     this.#report = report;
     this.#watchesUsers = warnsEarly;

@@ -6,7 +6,7 @@ import { jobErrorBytesMax } from "../../../api/names.ts";
 import type { StartAttemptBody } from "../../../api/schemas.ts";
 import type { AttemptStartView } from "../../../api/types.ts";
 import { isUnsuccessful } from "../../../base/job-outcomes.ts";
-import { type JobReport, startJob } from "../protocol/job-reports.ts";
+import { type OutcomeReport, startJob } from "../protocol/job-reports.ts";
 import { isUnsupported } from "../protocol/notes.ts";
 import type { OnceMarker } from "../protocol/once-keys.ts";
 import type { SendRequest } from "../routing/try.ts";
@@ -86,7 +86,7 @@ export class JobAttempt {
   }
 
   /** Adds the ID, and the reason for a failure if the cluster can store it. */
-  ownReport(report: JobReport, error?: string): JobReport {
+  ownReport(report: OutcomeReport, error?: string): OutcomeReport {
     const isKept = this.#isConfirmed && isUnsuccessful(report.outcome) && error !== undefined;
     return { ...report, attemptId: this.#id, ...(isKept && { error: error.slice(-jobErrorBytesMax) }) };
   }

@@ -233,7 +233,7 @@ export class PendingClaim {
     // under it. If no client received the grant, the cluster cancels it.
     const { scope } = this.#request;
     if (this.#session.kind === "named" && (scope === "named-holder" || scope === "session")) return;
-    const released = this.#session.releaseInTheEnd(this.#claimId);
+    const released = this.#session.releaseWithRetry(this.#claimId);
     this.#request.trackCleanup(released);
     return released;
   }

@@ -3,8 +3,8 @@
 export { follow, type LongPollGet, orderedChanges, pollChanges } from "./changes.ts";
 export { createClaims, failureOf, noResponseOf } from "./claims.ts";
 export {
-  type JobReport,
-  type RequestLimits,
+  type OutcomeReport,
+  type ReportLimits,
   releaseWithReport,
   reportStep,
   startJobTimeoutMs,

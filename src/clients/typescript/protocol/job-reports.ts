@@ -5,7 +5,7 @@ import type { SendRequest } from "../routing/try.ts";
 import type { ApiResponse } from "../values/responses.ts";
 import { sendWithFallback } from "./older-nodes.ts";
 
-export interface JobReport {
+export interface OutcomeReport {
   readonly outcome: JobOutcome;
   readonly cause?: TerminationCause | undefined;
   readonly jobKey?: string | undefined;
@@ -21,7 +21,7 @@ export interface ReportedHold {
   readonly claimId: string;
 }
 
-export interface RequestLimits {
+export interface ReportLimits {
   readonly timeoutMs: number;
   readonly signal?: AbortSignal;
 }
@@ -44,8 +44,8 @@ export function startJob(
 export function reportStep(
   send: SendRequest,
   { sessionId, claimId }: ReportedHold,
-  report: JobReport,
-  limits: RequestLimits,
+  report: OutcomeReport,
+  limits: ReportLimits,
 ): Promise<ApiResponse> {
   const path = `/v1/claims/${claimId}:report`;
   return send({ method: "POST", path, sessionId, body: { ...report }, ...limits });
@@ -54,8 +54,8 @@ export function reportStep(
 export function releaseWithReport(
   send: SendRequest,
   { sessionId, claimId }: ReportedHold,
-  report: JobReport,
-  limits: RequestLimits,
+  report: OutcomeReport,
+  limits: ReportLimits,
 ): Promise<ApiResponse> {
   const request = { method: "DELETE", path: `/v1/claims/${claimId}`, sessionId, ...limits } as const;
   // Release 0.4.0 accepts only the exit code, and earlier ones accept neither.

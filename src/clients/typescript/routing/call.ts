@@ -52,7 +52,7 @@ const defaultPerTryMs = 5000;
 /** The explanation for a session that was lost with its cluster. */
 export const replacedDetail = "The cluster was restored from a backup or replaced, which ended its sessions.";
 
-/** A keepalive's copy overrides the protected members. */
+/** A keepalive's hedge overrides the protected members. */
 export class Call {
   latest: Try | undefined;
   /** The addresses of its tries, the latest last. */

@@ -24,7 +24,7 @@ export {
   type ClaimResponse,
   fieldErrorsOf,
   isInvalidField,
-  type ProblemBody,
+  type PartialProblem,
   parseClaim,
   parseObject,
   parseProblem,

@@ -27,16 +27,16 @@ export interface ApiResponse extends RawResponse {
  * An error response. Any field may be missing, because the response may come from a proxy or from a node
  * running a different version.
  */
-export type ProblemBody = Partial<ProblemView>;
+export type PartialProblem = Partial<ProblemView>;
 
 /** The response to any single-claim request. */
 export type ClaimResponse =
   | { readonly kind: "held"; readonly claim: HeldClaimView }
   | { readonly kind: "waiting"; readonly claim: WaitingClaimView }
   | { readonly kind: "ended"; readonly claim: EndedClaimView }
-  | { readonly kind: "rejected"; readonly status: number; readonly problem: ProblemBody };
+  | { readonly kind: "rejected"; readonly status: number; readonly problem: PartialProblem };
 
-const noProblem: ProblemBody = {};
+const noProblem: PartialProblem = {};
 
 /**
  * Returns the body of a successful response, typed as documented for its route. Returns undefined for any
@@ -47,7 +47,7 @@ export function viewOf<View extends object>({ status, body }: RawResponse): View
 }
 
 /** Returns the body of an error response, or an empty object for a successful one. */
-export function problemOf({ status, body }: RawResponse): ProblemBody {
+export function problemOf({ status, body }: RawResponse): PartialProblem {
   return isSuccess(status) ? noProblem : body;
 }
 
@@ -55,7 +55,7 @@ export function problemOf({ status, body }: RawResponse): ProblemBody {
  * Parses the problem document stored in an error, which may be a JSON string or an object. Returns an empty
  * object if there is none.
  */
-export function parseProblem(kept: string | object | undefined): ProblemBody {
+export function parseProblem(kept: string | object | undefined): PartialProblem {
   return (typeof kept === "string" ? parseObject(kept) : kept) ?? noProblem;
 }
 
@@ -84,7 +84,7 @@ export function parseObject(text: string): object | undefined {
 }
 
 /** Returns the field-level validation errors in a problem document. */
-export function fieldErrorsOf({ errors }: ProblemBody): readonly FieldError[] {
+export function fieldErrorsOf({ errors }: PartialProblem): readonly FieldError[] {
   return Array.isArray(errors) ? errors : [];
 }
 
@@ -92,7 +92,7 @@ export function fieldErrorsOf({ errors }: ProblemBody): readonly FieldError[] {
  * Returns true if the problem document has a validation error at `path`, a JSON pointer into the request
  * body.
  */
-export function isInvalidField(problem: ProblemBody, path: string): boolean {
+export function isInvalidField(problem: PartialProblem, path: string): boolean {
   return fieldErrorsOf(problem).some((error) => error.path === path);
 }
 

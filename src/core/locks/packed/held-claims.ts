@@ -7,7 +7,7 @@ import { assert } from "../../../base/assert.ts";
 import { type Scan, scanEach, stepItems } from "../../../base/scan.ts";
 import { TopK } from "../../../base/top-k.ts";
 import type { LockRequest } from "../commands.ts";
-import { consumerOf } from "../memory-usage.ts";
+import { realmOfSession } from "../memory-usage.ts";
 import {
   type Claim,
   type ClaimSelector,
@@ -78,15 +78,15 @@ export class HeldClaims extends ClaimRows implements IdleHolds {
     return super.remove(position);
   }
 
-  sizeOf(consumer: string): number {
-    return this.#sizes.get(consumer) ?? 0;
+  sizeOf(realm: string): number {
+    return this.#sizes.get(realm) ?? 0;
   }
 
   #count(session: Session, delta: 1 | -1): void {
-    const consumer = consumerOf(session);
-    const size = this.sizeOf(consumer) + delta;
-    if (size === 0) this.#sizes.delete(consumer);
-    else this.#sizes.set(consumer, size);
+    const realm = realmOfSession(session);
+    const size = this.sizeOf(realm) + delta;
+    if (size === 0) this.#sizes.delete(realm);
+    else this.#sizes.set(realm, size);
   }
 
   holdAt(position: number): PackedHold {

@@ -1,10 +1,10 @@
 /** Creates an empty lock machine state whose table keeps most claims packed. */
 import { DeadlineQueue } from "../deadlines.ts";
 import { OrderedSet } from "../ordered-set.ts";
-import type { LockState } from "../records.ts";
+import type { MachineState } from "../records.ts";
 import { PackedTable, type TableOptions } from "./table.ts";
 
-export function createLockState(options: TableOptions = {}): LockState {
+export function createLockState(options: TableOptions = {}): MachineState {
   const table = new PackedTable(options);
   return {
     version: 1,
@@ -46,7 +46,7 @@ export function createLockState(options: TableOptions = {}): LockState {
     waitingCount: 0,
     textLength: 0,
     recordBytes: { sessions: 0, claims: 0, barriers: 0 },
-    consumers: new Map(),
+    realmMemory: new Map(),
     noteBytes: 0,
     changes: [],
     budgetLeft: 0,
@@ -54,6 +54,6 @@ export function createLockState(options: TableOptions = {}): LockState {
 }
 
 /** Returns the state's table with access to its packed claims, for snapshots and invariant checks. */
-export function tableOf({ table }: LockState): PackedTable {
+export function tableOf({ table }: MachineState): PackedTable {
   return table as PackedTable;
 }

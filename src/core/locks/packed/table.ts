@@ -11,7 +11,15 @@
 import { assert } from "../../../base/assert.ts";
 import { SlotMap } from "../../../base/slot-map.ts";
 import { indexOwner, unindexOwner } from "../owners.ts";
-import type { Claim, ClaimTable, Forgotten, Records, Resource, Session, SessionClaims } from "../records.ts";
+import type {
+  Claim,
+  ClaimTable,
+  Forgotten,
+  LiveResource,
+  Records,
+  Session,
+  SessionClaims,
+} from "../records.ts";
 import { endRevision, fence } from "./claim-rows.ts";
 import { EndedClaims } from "./ended-claims.ts";
 import { HeldClaims } from "./held-claims.ts";
@@ -34,11 +42,11 @@ const scanBatch = 4;
 
 export class PackedTable implements ClaimTable {
   readonly #unpackedClaims = new SlotMap<string, Claim>();
-  readonly #unpackedResources = new SlotMap<string, Resource>();
+  readonly #unpackedResources = new SlotMap<string, LiveResource>();
   readonly held: HeldClaims;
   readonly ended: EndedClaims;
   readonly claims: Records<Claim>;
-  readonly resources: Records<Resource>;
+  readonly resources: Records<LiveResource>;
   readonly #idleEntries: number;
   /** Cursor over the IDs of the unpacked claims to check next. */
   #scanCursor = this.#unpackedClaims.keys();
@@ -52,7 +60,7 @@ export class PackedTable implements ClaimTable {
       { index: held.byId, copyAt: (position) => held.copyAt(position) },
       { index: ended.byId, copyAt: (position) => ended.copyAt(position) },
     ]);
-    this.resources = new RecordsView<Resource>(this.#unpackedResources, [
+    this.resources = new RecordsView<LiveResource>(this.#unpackedResources, [
       { index: held.byName, copyAt: (position) => lockOf(held.copyAt(position)) },
     ]);
   }
@@ -66,14 +74,14 @@ export class PackedTable implements ClaimTable {
     return ended === 0 ? undefined : this.ended.copyAt(ended);
   }
 
-  resource(name: string): Resource | undefined {
+  resource(name: string): LiveResource | undefined {
     const unpacked = this.#unpackedResources.get(name);
     if (unpacked !== undefined) return unpacked;
     const position = this.held.byName.positionOf(name);
     return position === 0 ? undefined : lockOf(this.#unpack(position));
   }
 
-  add(record: Claim | Resource): boolean {
+  add(record: Claim | LiveResource): boolean {
     if ("kind" in record) {
       const { name } = record;
       if (this.held.byName.positionOf(name) !== 0 || this.#unpackedResources.has(name)) return false;
@@ -88,7 +96,7 @@ export class PackedTable implements ClaimTable {
     return true;
   }
 
-  drop(record: Claim | Resource): void {
+  drop(record: Claim | LiveResource): void {
     if ("kind" in record) this.#unpackedResources.delete(record.name);
     else this.#unpackedClaims.delete(record.id);
   }
@@ -217,6 +225,6 @@ class RecordsView<V extends object> implements Records<V> {
 }
 
 /** Returns the lock held by a single-lock claim. */
-function lockOf({ resources }: Claim): Resource {
+function lockOf({ resources }: Claim): LiveResource {
   return (resources[0] as Claim["resources"][number]).resource;
 }

@@ -16,9 +16,9 @@ import type {
   Claim,
   ClaimedResource,
   ClaimRejection,
-  LockState,
+  LiveResource,
+  MachineState,
   PlainClaim,
-  Resource,
   Session,
 } from "../records.ts";
 import { isEmbeddedInHolder, isUncontendedHold } from "../resources.ts";
@@ -27,7 +27,7 @@ import { settingNames } from "../settings.ts";
 const noResources: Claim["resources"] = [];
 
 /** Returns the state hash as 14 hex digits. Takes time linear in the size of the state. */
-export function stateHash(state: LockState): string {
+export function stateHash(state: MachineState): string {
   const hasher = createHasher();
   const sum = new ResourceSum();
   hashSessions(hasher, state, sum);
@@ -38,7 +38,7 @@ export function stateHash(state: LockState): string {
 }
 
 /** Returns the state hash as defined by snapshot formats 1 and 2, which hash the resources in name order. */
-export function stateHashByName(state: LockState): string {
+export function stateHashByName(state: MachineState): string {
   const hasher = createHasher();
   hashSessions(hasher, state);
   const resources = [...state.resources.values()].sort((a, b) => compareStrings(a.name, b.name));
@@ -55,7 +55,7 @@ class ResourceSum {
   #low = 0;
   count = 0;
 
-  add(resource: Resource): void {
+  add(resource: LiveResource): void {
     const resourceHasher = createHasher();
     hashResource(resourceHasher, resource);
     this.#add(resourceHasher.digest());
@@ -82,7 +82,7 @@ class ResourceSum {
 }
 
 /** Hashes all state except the resources. Adds the locks of uncontended holds to `sum`. */
-function hashSessions(hasher: Hasher, state: LockState, sum?: ResourceSum): void {
+function hashSessions(hasher: Hasher, state: MachineState, sum?: ResourceSum): void {
   // Omit the version number in version 1, whose hashes were defined before versioning was introduced.
   if (state.version > 1) hasher.text("version").uint(state.version);
   hasher.text(state.clusterId).uint(state.fence).uint(state.now).uint(state.termStart);
@@ -238,7 +238,7 @@ function hashRejection(hasher: Hasher, rejection: ClaimRejection): void {
   }
 }
 
-function hashResource(hasher: Hasher, resource: Resource): void {
+function hashResource(hasher: Hasher, resource: LiveResource): void {
   hasher.text(resource.kind).text(resource.name).uint(resource.revision);
   if (resource.kind === "lock") hasher.uint(resource.exclusiveMark).uint(resource.sharedMark);
   else hasher.uint(resource.capacity).uint(resource.isSet ? 1 : 0);
@@ -248,7 +248,7 @@ function hashResource(hasher: Hasher, resource: Resource): void {
 }
 
 /** Hashes the part of a barrier that applies to this resource. */
-function hashBarrier(hasher: Hasher, barrier: Barrier, resource: Resource): void {
+function hashBarrier(hasher: Hasher, barrier: Barrier, resource: LiveResource): void {
   hasher.uint(barrier.fence).uint(barrier.delayUntil).uint(barrier.handBackUntil);
   if (barrier.realm !== undefined) hasher.text("realm").text(barrier.realm);
   for (const claimed of barrier.resources) {

@@ -18,9 +18,9 @@ import {
   type ClaimedResource,
   createClaim,
   keysSessionId,
-  type Lock,
+  type LiveLock,
   type LockMarks,
-  type LockState,
+  type MachineState,
   type Session,
 } from "../records.ts";
 import { createSemaphore, joinHolders, joinQueue, lockRecord } from "../resources.ts";
@@ -43,7 +43,7 @@ export class ImageError extends Error {
 
 /** Consumes image records in order. Any input yields either a valid state or an `ImageError`. */
 export class ImageReader {
-  readonly #state: LockState;
+  readonly #state: MachineState;
   #session: Session | undefined;
   /** Enqueue revision and fencing token (if held) of the current session's last live claim. */
   #youngest = { revision: 0, fence: 0 };
@@ -125,7 +125,7 @@ export class ImageReader {
   }
 
   /** Checks every invariant and returns the complete state. */
-  end(): LockState {
+  end(): MachineState {
     const state = this.#state;
     if (!this.#hasHead) throw new ImageError("missing head record");
     if (this.#linkedCount !== state.heldCount + state.waitingCount)
@@ -145,7 +145,7 @@ export class ImageReader {
     if (isSet) state.setSemaphores++;
   }
 
-  #addLock(name: string, marks: LockMarks): Lock {
+  #addLock(name: string, marks: LockMarks): LiveLock {
     const lock = lockRecord(name, marks);
     if (!this.#state.table.add(lock)) throw new ImageError(`duplicate resource ${name}`);
     return lock;

@@ -20,14 +20,14 @@ import type {
   Barrier,
   Claim,
   ClaimedResource,
-  Lock,
+  LiveLock,
+  LiveResource,
+  LiveSemaphore,
   LockMarks,
   LockNote,
-  LockState,
+  MachineState,
   PlainClaim,
   PlainSession,
-  Resource,
-  Semaphore,
   Session,
   Token,
 } from "../records.ts";
@@ -53,7 +53,7 @@ export type ImageRecord =
 /** The first record of an image. */
 interface HeadImage
   extends Pick<
-    LockState,
+    MachineState,
     "settings" | "clusterId" | "fence" | "now" | "termStart" | "wallMs" | "revision" | "budgetLeft"
   > {
   readonly kind: "head";
@@ -67,10 +67,10 @@ interface NoteImage extends LockNote {
   readonly kind: "note";
 }
 
-interface LockImage extends Pick<Lock, "kind" | "name" | "revision" | "exclusiveMark" | "sharedMark"> {}
+interface LockImage extends Pick<LiveLock, "kind" | "name" | "revision" | "exclusiveMark" | "sharedMark"> {}
 
 export interface SemaphoreImage
-  extends Pick<Semaphore, "kind" | "name" | "revision" | "capacity" | "isSet"> {}
+  extends Pick<LiveSemaphore, "kind" | "name" | "revision" | "capacity" | "isSet"> {}
 
 /** A session record, followed by its claims. Live sessions come before ended ones. */
 export interface SessionImage extends PlainSession {
@@ -139,11 +139,11 @@ const idsMax = 1_000;
  * Yields the image records. No entry may be applied until the generator is exhausted. Takes time linear in
  * the size of the state.
  */
-export function* imageOf(state: LockState): Generator<ImageRecord, void, undefined> {
+export function* imageOf(state: MachineState): Generator<ImageRecord, void, undefined> {
   const { settings, clusterId, fence, now, termStart, wallMs, revision, budgetLeft } = state;
   yield { kind: "head", settings, clusterId, fence, now, termStart, wallMs, revision, budgetLeft };
   for (const token of state.tokens.values()) yield { kind: "token", ...token };
-  const standalone: Resource[] = [];
+  const standalone: LiveResource[] = [];
   for (const resource of state.resources.busy()) if (!isEmbeddedInHolder(resource)) standalone.push(resource);
   // Sort by name, because the order in the table depends on this member's history.
   standalone.sort((a, b) => compareStrings(a.name, b.name));
@@ -164,11 +164,11 @@ export function* imageOf(state: LockState): Generator<ImageRecord, void, undefin
   for (const claimIds of inChunks(state.acknowledged)) yield { kind: "acknowledged", claimIds };
 }
 
-function marksOf({ revision, exclusiveMark, sharedMark }: Lock): LockMarks {
+function marksOf({ revision, exclusiveMark, sharedMark }: LiveLock): LockMarks {
   return { revision, exclusiveMark, sharedMark };
 }
 
-function resourceImage(resource: Resource): LockImage | SemaphoreImage {
+function resourceImage(resource: LiveResource): LockImage | SemaphoreImage {
   const { name, revision } = resource;
   if (resource.kind === "lock") return { kind: "lock", name, ...marksOf(resource) };
   return { kind: "semaphore", name, revision, capacity: resource.capacity, isSet: resource.isSet };
@@ -188,7 +188,7 @@ function* sessionImages(session: Session): Generator<ImageRecord, void, undefine
 function imageOfClaim(claim: Claim, location: ClaimImage["place"]): ClaimImage {
   const kept = claim.resources.map((claimed) => (claimed.mode === "permits" ? claimed.kept : 0));
   const locks = isUncontendedHold(claim)
-    ? claim.resources.map(({ resource }) => marksOf(resource as Lock))
+    ? claim.resources.map(({ resource }) => marksOf(resource as LiveLock))
     : undefined;
   return { ...claimImage(claim, location, kept, locks), slots: slotsImage(claim.resources) };
 }

@@ -7,7 +7,7 @@
 import { assert } from "../../../base/assert.ts";
 import { compareStrings } from "../../../base/order.ts";
 import { apply } from "../machine.ts";
-import type { LockState } from "../records.ts";
+import type { MachineState } from "../records.ts";
 
 /**
  * How far a restore advances the fencing token counter, to skip any tokens that the old cluster issued after
@@ -23,7 +23,7 @@ export const fenceLeap = 2 ** 32;
  * state keeps the old cluster ID until the first leader replaces it with its `found` command, which precedes
  * all other commands (`hasBootstrapped`).
  */
-export function prepareRestore(state: LockState): void {
+export function prepareRestore(state: MachineState): void {
   assert(state.settings !== undefined, "only a backup of a bootstrapped cluster can be restored");
   const refs = [...state.sessions.values()].map(({ ref }) => ref).sort(compareStrings);
   for (const sessionRef of refs) {

@@ -6,7 +6,7 @@
  *     this cluster? ─▶ authorized? ─▶ valid? ─▶ node started? ─▶ admitted? ─▶ leader gate ─▶ route handler
  */
 import { type RouteId, routeOf } from "../../../api/routes.ts";
-import { fairnessKeyOf } from "../listener/fair-share.ts";
+import { realmOfCaller } from "../listener/fair-share.ts";
 import { Exchange, type HttpRequest } from "./exchange.ts";
 import type { Dispatch, HandlerRequest, NodeRoute } from "./handler-request.ts";
 import { classOf } from "./load-shedding/admission.ts";
@@ -29,24 +29,24 @@ export const dispatch: Dispatch = (context, incoming) => {
     return { code: "no-leader", detail, fields: { reason: "not-started" } };
   }
   node.applyDeferred();
-  const owner = fairnessKeyOf(request.caller);
+  const realm = realmOfCaller(request.caller);
   const requestClass = classOf(match, request, node);
-  const rejection = admission.takeSlot(requestClass, owner, connection);
+  const rejection = admission.takeSlot(requestClass, realm, connection);
   if (rejection !== undefined) return rejection;
   const route = { id: match.id, node, target, param: match.param, requestClass };
   const exchange = new Exchange(context, incoming, route);
-  exchange.onEnd(() => admission.releaseSlot(requestClass, owner, connection));
+  exchange.onEnd(() => admission.releaseSlot(requestClass, realm, connection));
   if (handler !== undefined) exchange.guard(() => handler(exchange));
-  else if (context.leaderGate.isClosed(node, match.id)) hold(exchange, incoming, owner);
+  else if (context.leaderGate.isClosed(node, match.id)) hold(exchange, incoming, realm);
   else if (needsConfirmedRead) rejectAfterConfirmedRead(exchange, incoming.identify, match);
   else exchange.guard(() => handle(exchange, incoming));
   return undefined;
 };
 
 /** Dispatches the request again when the gate opens, as if it had only just arrived. */
-function hold(exchange: Exchange, incoming: HandlerRequest, owner: string): void {
+function hold(exchange: Exchange, incoming: HandlerRequest, realm: string): void {
   const { context, node, requestClass, routeId: id, target, param } = exchange;
-  const remove = context.leaderGate.hold(node, requestClass, owner, () =>
+  const remove = context.leaderGate.hold(node, requestClass, realm, () =>
     runGuarded(context.options, exchange.requestId, () => {
       const problem = exchange.withdraw() ? dispatch(context, withCurrentCaller(incoming)) : undefined;
       if (problem !== undefined)

@@ -12,7 +12,7 @@ import { LinkedList, type ListNode } from "../../../base/linked-list.ts";
 import type { Outcome } from "../../../core/locks/outcomes.ts";
 import type { Settings } from "../../../core/locks/settings.ts";
 import type { HoldfastNode, NotLeading, Proposal, View } from "../../node/contract.ts";
-import { fairnessKeyOf, perClass } from "../listener/fair-share.ts";
+import { perClass, realmOfCaller } from "../listener/fair-share.ts";
 import type { ListenerLimits } from "../listener/limits.ts";
 import type { HttpServerOptions } from "./contract.ts";
 import type { HistorySearches } from "./history/searches.ts";
@@ -349,7 +349,7 @@ export class Exchange<Id extends RouteId = RouteId> {
         else render(confirmed ?? node.leaderView() ?? node.staleView());
       };
       context.requestQueue.submit(this.requestClass, {
-        owner: () => fairnessKeyOf(this.request.caller),
+        realm: () => realmOfCaller(this.request.caller),
         handle: () => this.guard(finishRead),
         reject: () => (onUnconfirmed ? this.guard(onUnconfirmed) : this.problem(tooManyRequests)),
       });
@@ -362,8 +362,8 @@ export class Exchange<Id extends RouteId = RouteId> {
     const handle = (): void => {
       if (!this.#isOver) this.guard(respond);
     };
-    const owner = (): string => fairnessKeyOf(this.request.caller);
-    this.context.requestQueue.submit(this.requestClass, { owner, handle, reject: handle });
+    const realm = (): string => realmOfCaller(this.request.caller);
+    this.context.requestQueue.submit(this.requestClass, { realm, handle, reject: handle });
   }
 
   /**

@@ -11,7 +11,7 @@ import { errorEntry } from "../../../api/errors.ts";
 import { movedCode, queuedStatus } from "../../../api/frames.ts";
 import { LinkedList } from "../../../base/linked-list.ts";
 import { callerOf } from "../listener/authenticate.ts";
-import { fairnessKeyOf } from "../listener/fair-share.ts";
+import { realmOfCaller } from "../listener/fair-share.ts";
 import { dispatch } from "./dispatch.ts";
 import { ClientConnection, type HttpContext } from "./exchange.ts";
 import type { HandlerRequest, NodeRoute } from "./handler-request.ts";
@@ -143,7 +143,7 @@ export class Frames {
     const { n, requestClass } = framed;
     this.#pending.add(n);
     this.#context.requestQueue.submit(requestClass, {
-      owner: () => fairnessKeyOf(callerOf(this.#from.identify())),
+      realm: () => realmOfCaller(callerOf(this.#from.identify())),
       bytes,
       order: this.#order,
       handle: () =>

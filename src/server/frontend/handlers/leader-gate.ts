@@ -37,16 +37,16 @@ export class LeaderGate {
   hold(
     node: HoldfastNode,
     requestClass: RequestClass,
-    owner: string,
+    realm: string,
     resume: () => void,
   ): (() => void) | undefined {
-    if (!this.#slots[requestClass].take(owner)) return undefined;
+    if (!this.#slots[requestClass].take(realm)) return undefined;
     const held = (requestClass === "renewal" ? this.#renewals : this.#others).add(resume);
     if (!this.#isWaiting) node.afterTakeover(() => this.#open());
     this.#isWaiting = true;
     return () => {
       held.delete(resume);
-      this.#slots[requestClass].release(owner);
+      this.#slots[requestClass].release(realm);
     };
   }
 

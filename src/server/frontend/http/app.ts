@@ -48,19 +48,18 @@ import { compileAhead, validateRequest } from "../handlers/request/validate.ts";
 import { handlers } from "../handlers/routes/table.ts";
 import { identifyCaller, peekCaller } from "../listener/authenticate.ts";
 import { wasDeniedSlot } from "../listener/connection-slots.ts";
-import { fairnessKeyOf } from "../listener/fair-share.ts";
+import { realmOfCaller } from "../listener/fair-share.ts";
 import type { LeaderProxy } from "../proxy/leader-proxy.ts";
 import { handleClientError, heldBytes, recordRequest } from "./client-error.ts";
 import {
   checkBrowserRequest,
   checkRequest,
   isWebSocketUpgrade,
-  type Target,
+  type RequestTarget,
   tooManyClients,
 } from "./gate.ts";
 import { loadPage, servePage, servePageFile } from "./page.ts";
 import { serveHealth, serveMetrics, serveOpenApi } from "./probes.ts";
-import { problemOfError } from "./request-errors.ts";
 
 const targetKey = Symbol("target");
 const authorizationKey = Symbol("authorization");
@@ -68,7 +67,7 @@ const authorizationKey = Symbol("authorization");
 const wasServingKey = Symbol("wasServing");
 
 type Message = IncomingMessage & {
-  [targetKey]?: Target;
+  [targetKey]?: RequestTarget;
   [authorizationKey]?: Authorization;
   [wasServingKey]?: boolean;
 };
@@ -115,7 +114,7 @@ export function createApp(context: HttpContext, proxy?: LeaderProxy): FastifyIns
     const caller = headers[urgentHeader] === undefined ? undefined : peekCaller(options, message);
     const requestClass = classOf(target.match, { headers, body: undefined, caller }, options.node());
     context.requestQueue.submit(requestClass, {
-      owner: () => fairnessKeyOf(peekCaller(options, message)),
+      realm: () => realmOfCaller(peekCaller(options, message)),
       // Fastify reads the body asynchronously, so the handler runs after `handle` has returned.
       deferredMs: requestClass === "renewal" || request.method === "GET" ? 0 : 0.25,
       handle() {
@@ -175,7 +174,7 @@ function route(message: Message): string {
   return `/${match.id}${question < 0 ? "" : path.slice(question)}`;
 }
 
-function targetOf(request: FastifyRequest): Target {
+function targetOf(request: FastifyRequest): RequestTarget {
   return (request.raw as Message)[targetKey] ?? { target: "/", match: { kind: "none" } };
 }
 
@@ -202,9 +201,9 @@ function reserveBody(
   if (!(bytes > largeBodyBytes)) return undefined;
   const { caller, needsConfirmedRead } = authorizationOf(request);
   if (needsConfirmedRead && caller.name === undefined) return notKnownYet;
-  const owner = fairnessKeyOf(caller);
-  const problem = admission.takeBody(requestClass, owner, bytes);
-  if (problem === undefined) raw.once("close", () => admission.releaseBody(requestClass, owner, bytes));
+  const realm = realmOfCaller(caller);
+  const problem = admission.takeBody(requestClass, realm, bytes);
+  if (problem === undefined) raw.once("close", () => admission.releaseBody(requestClass, realm, bytes));
   return problem;
 }
 
@@ -422,4 +421,29 @@ function readBodiesAsJson(app: FastifyInstance): void {
     }
     parse(request, text, done);
   });
+}
+
+/**
+ * Translates Fastify's request errors into errors from the API's catalog. Any other error is a bug and is not
+ * translated.
+ */
+function problemOfError(error: FastifyError, { options }: HttpContext): Problem | undefined {
+  switch (error.code) {
+    case "FST_ERR_CTP_INVALID_MEDIA_TYPE":
+      return {
+        code: "unsupported-media-type",
+        detail: "Send the body as application/json (curl: -H 'content-type: application/json' -d BODY).",
+      };
+    case "FST_ERR_CTP_BODY_TOO_LARGE":
+      return {
+        code: "too-large",
+        detail: `The request body exceeds the limit of ${options.bodyBytes} bytes (${options.batchBytes} for a batch).`,
+      };
+    case "FST_ERR_CTP_INVALID_CONTENT_LENGTH":
+      return { code: "bad-request", detail: "The body's length does not match Content-Length." };
+    default:
+      if (error.statusCode === 400)
+        return { code: "bad-request", detail: `The request body is not valid JSON: ${error.message}` };
+      return undefined;
+  }
 }

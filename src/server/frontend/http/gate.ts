@@ -10,10 +10,10 @@ import { type Authorization, authorize } from "../handlers/request/authorize.ts"
 import { unmatched, validateTarget } from "../handlers/request/targets.ts";
 import { callerOf, type Identified, identifyCaller, identifyWithoutSlot } from "../listener/authenticate.ts";
 import { takeReservedSlot, wasDeniedSlot } from "../listener/connection-slots.ts";
-import { fairnessKeyOf } from "../listener/fair-share.ts";
+import { realmOfCaller } from "../listener/fair-share.ts";
 
 /** A request's route match, kept until its handler runs. */
-export interface Target {
+export interface RequestTarget {
   readonly target: string;
   /** Host and port of an absolute-form target, which override the `Host` header (RFC 9112 §3.2.2). */
   readonly authority?: string;
@@ -26,7 +26,7 @@ export interface Target {
 export function checkRequest(
   context: HttpContext,
   message: IncomingMessage,
-  target: Target,
+  target: RequestTarget,
   requestClass: RequestClass,
 ): Authorization {
   const { options, limits, isClosing } = context;
@@ -40,7 +40,7 @@ export function checkRequest(
   if (!hasOneHost(message)) return rejected(needsOneHost);
   const problem =
     (isProbe ? undefined : checkSender(context, message, target, identified)) ??
-    (isProbe || hasSlot(message, requestClass, fairnessKeyOf(caller))
+    (isProbe || hasSlot(message, requestClass, realmOfCaller(caller))
       ? undefined
       : noSlot(message, options)) ??
     validateTarget(target.target, limits.urlCharacters);
@@ -60,7 +60,7 @@ const needsOneHost: Problem = {
 function checkSender(
   context: HttpContext,
   message: IncomingMessage,
-  target: Target,
+  target: RequestTarget,
   identified: Identified,
 ): Problem | undefined {
   // This comes first, because another cluster's 401 would make the client give up on a valid token.
@@ -72,9 +72,9 @@ function checkSender(
   return error?.code === "foreign-origin" && isOpenToOtherSites(target.match, message) ? undefined : error;
 }
 
-function hasSlot({ socket }: IncomingMessage, requestClass: RequestClass, owner: string): boolean {
+function hasSlot({ socket }: IncomingMessage, requestClass: RequestClass, realm: string): boolean {
   return (
-    !wasDeniedSlot(socket) || (requestClass !== "ordinary" && takeReservedSlot(socket, owner, requestClass))
+    !wasDeniedSlot(socket) || (requestClass !== "ordinary" && takeReservedSlot(socket, realm, requestClass))
   );
 }
 
@@ -125,7 +125,7 @@ function isOpenToOtherSites(match: RouteMatch, { headers }: IncomingMessage): bo
 export function checkBrowserRequest(
   { options }: HttpContext,
   request: IncomingMessage,
-  target: Target,
+  target: RequestTarget,
 ): Problem | undefined {
   const { host, origin, "sec-fetch-site": fetchSite } = request.headers;
   const { authority = host } = target;

@@ -15,7 +15,7 @@ import { type Identified, isAwaitingKey, isSecure } from "../listener/authentica
 import type { Forwarding } from "../proxy/forwarding.ts";
 import { maybePrecompile } from "./app.ts";
 import { afterPendingResponses } from "./client-error.ts";
-import { checkRequest, isWebSocketUpgrade, type Target } from "./gate.ts";
+import { checkRequest, isWebSocketUpgrade, type RequestTarget } from "./gate.ts";
 import { Pings } from "./pings.ts";
 import { WebSocketConnection } from "./websocket-connection.ts";
 
@@ -85,7 +85,10 @@ export function serveSockets(
   };
 }
 
-const connectTarget: Target = { target: "/v1/connect", match: { kind: "route", id: "connect", param: "" } };
+const connectTarget: RequestTarget = {
+  target: "/v1/connect",
+  match: { kind: "route", id: "connect", param: "" },
+};
 
 /**
  * Returns true if the request should open a WebSocket on this node: it passes every check, and this node is the

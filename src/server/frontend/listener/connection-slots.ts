@@ -43,9 +43,9 @@ export function wasDeniedSlot(socket: object): boolean {
 }
 
 /** Gives a connection that was denied a slot a reserved one. Returns false if the caller has used its share. */
-export function takeReservedSlot(socket: object, owner: string, requestClass: RequestClass): boolean {
+export function takeReservedSlot(socket: object, realm: string, requestClass: RequestClass): boolean {
   const connection = bySocket.get(socket);
-  return connection?.slots.takeReserved(connection, owner, requestClass) === true;
+  return connection?.slots.takeReserved(connection, realm, requestClass) === true;
 }
 
 export class ConnectionSlots {
@@ -100,14 +100,14 @@ export class ConnectionSlots {
     return true;
   }
 
-  takeReserved(connection: AcceptedConnection, owner: string, requestClass: RequestClass): boolean {
+  takeReserved(connection: AcceptedConnection, realm: string, requestClass: RequestClass): boolean {
     const reserve = requestClass === "record" ? this.#recordReserve : this.#reserve;
-    if (!this.#unauthenticated.has(connection) || !reserve.take(owner)) return false;
+    if (!this.#unauthenticated.has(connection) || !reserve.take(realm)) return false;
     this.#unauthenticated.delete(connection);
     this.#reserved.add(connection);
     connection.socket.once("close", () => {
       this.#reserved.delete(connection);
-      reserve.release(owner);
+      reserve.release(realm);
     });
     return true;
   }

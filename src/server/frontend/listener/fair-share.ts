@@ -3,10 +3,10 @@ import type { Caller } from "../../../api/access.ts";
 import type { RequestClass } from "../../../api/routes.ts";
 
 /**
- * Returns the caller's fairness key. All requests with the same token share one key, as do all requests
- * without a token.
+ * Returns the realm that a caller's requests are charged to. The initial admin token has no stored realm, so its
+ * name stands in. All requests without a token share one.
  */
-export function fairnessKeyOf({ realm, name }: Partial<Caller>): string {
+export function realmOfCaller({ realm, name }: Partial<Caller>): string {
   return realm ?? name ?? "";
 }
 
@@ -24,18 +24,18 @@ export class FairShare {
   }
 
   /** Reserves `amount` for the caller. Returns false if that would exceed its share. */
-  take(caller: string, amount = 1): boolean {
-    const own = this.#taken.get(caller) ?? 0;
+  take(realm: string, amount = 1): boolean {
+    const own = this.#taken.get(realm) ?? 0;
     if (own + amount > 9 * (this.#max - this.#size - amount + 1)) return false;
-    this.#taken.set(caller, own + amount);
+    this.#taken.set(realm, own + amount);
     this.#size += amount;
     return true;
   }
 
-  release(caller: string, amount = 1): void {
-    const own = this.#taken.get(caller) ?? 0;
-    if (own > amount) this.#taken.set(caller, own - amount);
-    else this.#taken.delete(caller);
+  release(realm: string, amount = 1): void {
+    const own = this.#taken.get(realm) ?? 0;
+    if (own > amount) this.#taken.set(realm, own - amount);
+    else this.#taken.delete(realm);
     this.#size -= amount;
   }
 }

@@ -15,7 +15,6 @@ import { peekFirstBytes, tlsHandshake } from "../../sniff-protocol.ts";
 import { isSecure } from "./authenticate.ts";
 import { type AcceptedConnection, ConnectionSlots } from "./connection-slots.ts";
 import { Connections } from "./connections.ts";
-import { Handshakes } from "./handshakes.ts";
 import type { ListenerLimits, OnLimit } from "./limits.ts";
 import type { Activity } from "./timeouts.ts";
 
@@ -81,7 +80,7 @@ export function createListener(
   const silent = new Set<Socket>();
   const slots = new ConnectionSlots(max);
   const connections = new Connections(tls, limits, onLimit);
-  const handshakes = new Handshakes();
+  const handshakes = new HandshakePacer();
   const serve = (socket: Socket, accepted: AcceptedConnection | undefined): void => {
     silent.add(socket);
     socket.on("close", () => silent.delete(socket));
@@ -135,4 +134,43 @@ export function createListener(
 /** Returns the TLS context options. Every context must set `minVersion`, or it would also accept TLS 1.2. */
 function tlsOptionsOf({ http }: NodeCertificates): SecureContextOptions {
   return { cert: http.certificate, key: http.key, minVersion: "TLSv1.3" };
+}
+
+const handshakesPerIteration = 4;
+
+/**
+ * Starts client TLS handshakes a few at a time. Each handshake blocks the event loop for a millisecond or
+ * more, and thousands of clients reconnect together when another node fails. Pacing the handshakes lets the
+ * node serve its peers and open connections between them, while every iteration still starts some.
+ */
+class HandshakePacer {
+  /** Each returns false if its client has gone. */
+  readonly #waiting: (() => boolean)[] = [];
+  /** The number of those that have waited for a whole iteration. */
+  #ready = 0;
+
+  /**
+   * Calls `begin` in a later event loop iteration, unless the client has closed the connection. After a stall,
+   * the accept queue is full of such connections, and their handshakes would delay the clients' retries.
+   */
+  add(socket: Socket, begin: () => void): void {
+    const destroy = (): void => void socket.destroy();
+    // A stream reports its end only once its data has been read.
+    const hello: unknown = socket.read();
+    socket.on("error", destroy).on("end", destroy);
+    const start = (): boolean => {
+      if (socket.destroyed) return false;
+      socket.off("error", destroy).off("end", destroy).unshift(hello);
+      begin();
+      return true;
+    };
+    if (this.#waiting.push(start) === 1) setImmediate(() => this.#startNext());
+  }
+
+  #startNext(): void {
+    for (let started = 0; this.#ready > 0 && started < handshakesPerIteration; this.#ready--)
+      if (this.#waiting.shift()?.() === true) started++;
+    this.#ready = this.#waiting.length;
+    if (this.#ready > 0) setImmediate(() => this.#startNext());
+  }
 }

@@ -5,9 +5,9 @@ import type { Explanation } from "../../../diagnosis/explanation.ts";
 import { commandBlock } from "./components.ts";
 import { hashOf } from "./location.ts";
 import { untrustedText } from "./untrusted-text.ts";
-import { type Child, part, type Tree } from "./vdom.ts";
+import { type Child, part, type VirtualNode } from "./vdom.ts";
 
-export function explanationPanel(explanation: Explanation): Tree {
+export function explanationPanel(explanation: Explanation): VirtualNode {
   const attributes = { class: `finding ${explanation.level}`, "aria-label": "Explanation" };
   return part(
     "section",
@@ -56,7 +56,7 @@ export function attentionPanel(attention: Attention): Child {
   );
 }
 
-function attentionItem(explanation: Explanation): Tree {
+function attentionItem(explanation: Explanation): VirtualNode {
   const { kind, name, level, summary, stderr, details } = explanation;
   const attributes = { class: `finding ${level}`, "data-key": `${kind} ${name}` };
   const title = part("strong", {}, untrustedText(summary));

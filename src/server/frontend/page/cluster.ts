@@ -7,7 +7,7 @@ import { healthOf } from "../../../diagnosis/health.ts";
 import { heading, memberLink, table, under } from "./components.ts";
 import type { PageData } from "./model.ts";
 import { untrustedText } from "./untrusted-text.ts";
-import { type Child, part, type Tree } from "./vdom.ts";
+import { type Child, part, type VirtualNode } from "./vdom.ts";
 
 export function clusterPage(seen: PageData, isCurrent: boolean): Child {
   const { term, revision, configuration, memory } = seen.cluster;
@@ -37,7 +37,7 @@ export function clusterPage(seen: PageData, isCurrent: boolean): Child {
 }
 
 /** `isCurrent` is false while the node does not respond. */
-export function clusterSummary({ cluster, found, scope }: PageData, isCurrent: boolean): Tree {
+export function clusterSummary({ cluster, found, scope }: PageData, isCurrent: boolean): VirtualNode {
   const { members, counts, leader, revision } = cluster;
   const health = healthOf(cluster);
   // Show "?" instead of zeros, which would suggest that all locks were lost.
@@ -75,7 +75,15 @@ export function clusterSummary({ cluster, found, scope }: PageData, isCurrent: b
   );
 }
 
-function memberItem({ id, role, state, leaving, lagEntries = 0, http, fetchedBytes }: MemberView): Tree {
+function memberItem({
+  id,
+  role,
+  state,
+  leaving,
+  lagEntries = 0,
+  http,
+  fetchedBytes,
+}: MemberView): VirtualNode {
   const isDown = state === "down";
   const behind =
     fetchedBytes !== undefined

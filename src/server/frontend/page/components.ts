@@ -1,13 +1,12 @@
 /** Reusable components of the status page. Pure. */
 
 import type { BlockerView, ResourceView, SessionView, WireMetadata } from "../../../api/types.ts";
-import type { NamedView } from "../../../diagnosis/facts.ts";
-import { isAfterLoss } from "../../../diagnosis/facts.ts";
+import { isAfterLoss, type NamedView } from "../../../diagnosis/facts.ts";
 import { counted, duration, number } from "../../../diagnosis/format.ts";
 import type { ClusterHealth } from "../../../diagnosis/health.ts";
 import { hashOf } from "./location.ts";
 import { untrustedText } from "./untrusted-text.ts";
-import { type Child, part, type Tree, type VirtualElement } from "./vdom.ts";
+import { type Child, part, type VirtualElement, type VirtualNode } from "./vdom.ts";
 
 export interface BannerContent {
   readonly title: string;
@@ -16,7 +15,10 @@ export interface BannerContent {
   readonly others?: readonly { readonly id: string; readonly url: string }[];
 }
 
-export function banner(level: ClusterHealth["level"], { title, advice, others = [] }: BannerContent): Tree {
+export function banner(
+  level: ClusterHealth["level"],
+  { title, advice, others = [] }: BannerContent,
+): VirtualNode {
   const lines = advice.map((line) => part("p", {}, line));
   const links = others.map(({ id, url }) => [
     " ",
@@ -95,7 +97,7 @@ export function resourceLink(resource: ResourceView): Child {
     : [nameLink("semaphore", resource.semaphore), under(counted(resource.permits, "permit"))];
 }
 
-export function nameLink(kind: "lock" | "semaphore", name: string): Tree {
+export function nameLink(kind: "lock" | "semaphore", name: string): VirtualNode {
   return part("a", { href: hashOf({ kind, name }), class: "name" }, untrustedText(name));
 }
 
@@ -119,7 +121,7 @@ export function tokenBadge({ token }: Pick<BlockerView, "token">): Child {
 }
 
 /** Renders the heading of a detail page. The script focuses it after navigation. */
-export function heading(text: string): Tree {
+export function heading(text: string): VirtualNode {
   const size = text.length > longName ? "long" : undefined;
   return part("h1", { id: "top", tabindex: "-1", class: size }, untrustedText(text));
 }
@@ -199,6 +201,6 @@ export function table(
 }
 
 /** The key deselects a command that changes. Otherwise the user could copy one meant for the next holder. */
-export function commandBlock(command: string): Tree {
+export function commandBlock(command: string): VirtualNode {
   return part("pre", { "data-key": command }, untrustedText(command));
 }

@@ -8,8 +8,7 @@ import type {
 } from "../../../api/types.ts";
 import { explainName } from "../../../diagnosis/explain.ts";
 import { type ExplanationClock, operandOf } from "../../../diagnosis/explanation.ts";
-import type { NameFacts } from "../../../diagnosis/facts.ts";
-import { itemName } from "../../../diagnosis/facts.ts";
+import { itemName, type NameFacts } from "../../../diagnosis/facts.ts";
 import { counted, duration, number } from "../../../diagnosis/format.ts";
 import { explanationPanel } from "./attention.ts";
 import {
@@ -31,7 +30,7 @@ import {
 import { attemptsTable } from "./jobs.ts";
 import { localTime } from "./time-axis.ts";
 import { untrustedText } from "./untrusted-text.ts";
-import { type Child, part, type Tree } from "./vdom.ts";
+import { type Child, part, type VirtualNode } from "./vdom.ts";
 
 /**
  * Renders a lock or semaphore. `revokeStatus` is the result of the last revocation attempt. It is undefined
@@ -119,7 +118,7 @@ export function namePage(
   ];
 }
 
-function howToRevoke(name: string, sole: HolderView | undefined): Tree {
+function howToRevoke(name: string, sole: HolderView | undefined): VirtualNode {
   const choice = sole === undefined ? " Replace FENCE with its fencing token." : "";
   return advice(
     `It may be alive, so contact its owner first.${choice} This command revokes the lock after a five-minute grace period:`,
@@ -128,7 +127,7 @@ function howToRevoke(name: string, sole: HolderView | undefined): Tree {
 }
 
 /** Renders the revoke form for operators. The reason is required, so a single click cannot revoke a lock. */
-function revokeForm(holder: HolderView, revokeStatus: string): Tree {
+function revokeForm(holder: HolderView, revokeStatus: string): VirtualNode {
   return part(
     "form",
     // The key gives each hold its own form, so that a reason typed for one holder cannot revoke the next.
@@ -144,14 +143,14 @@ function revokeForm(holder: HolderView, revokeStatus: string): Tree {
   );
 }
 
-function howToKill(ref: string): Tree {
+function howToKill(ref: string): VirtualNode {
   return advice(
     "It may be alive, so contact its owner first. This command kills the session; its locks become available when its lease expires:",
     `holdfast session kill ${ref} --reason "…"`,
   );
 }
 
-function advice(text: string, command: string): Tree {
+function advice(text: string, command: string): VirtualNode {
   return part(
     "section",
     { class: "panel" },
@@ -210,7 +209,9 @@ function formatPermits({ permits, slots }: PermitHolderView): string {
 }
 
 /** Renders one step of the wait chain: a holder or an earlier waiter, and what blocks it. */
-function holderItem(one: Pick<BlockerView, "sessionRef" | "label" | "token" | "heldMs" | "waitsFor">): Tree {
+function holderItem(
+  one: Pick<BlockerView, "sessionRef" | "label" | "token" | "heldMs" | "waitsFor">,
+): VirtualNode {
   const { heldMs, waitsFor } = one;
   if (waitsFor === undefined)
     return part(

@@ -7,7 +7,7 @@ import { nameLink, type PageRow, table, under } from "./components.ts";
 import { groupedRows, listHeading, pager } from "./lists.ts";
 import { hashOf, type ListLocation } from "./location.ts";
 import { untrustedText } from "./untrusted-text.ts";
-import { type Child, part, type Tree } from "./vdom.ts";
+import { type Child, part, type VirtualNode } from "./vdom.ts";
 
 export function jobsPage(jobs: JobsView, location: ListLocation, nowMs: number): Child {
   const rows = jobs.items.map((job) => rowOf(job, nowMs));
@@ -31,7 +31,7 @@ export function firstJobs(jobs: JobsView | undefined, all: ListLocation<"jobs">,
   return [tableOf(jobs, rows, ""), jobs.cursor && part("p", { class: "pager" }, link)];
 }
 
-function tableOf({ counts }: JobsView, rows: readonly PageRow[], none: string): Tree {
+function tableOf({ counts }: JobsView, rows: readonly PageRow[], none: string): VirtualNode {
   const problems = (["overdue", "failing"] as const).filter((state) => counts[state] > 0);
   const summary = problems.map((state) => `${number(counts[state])} ${state}`).join(", ");
   const title = summary === "" ? "Jobs" : `Jobs: ${summary}`;
@@ -42,7 +42,7 @@ function tableOf({ counts }: JobsView, rows: readonly PageRow[], none: string): 
   );
 }
 
-export function attemptsTable({ runs }: JobView, { formatTime }: ExplanationClock): Tree {
+export function attemptsTable({ runs }: JobView, { formatTime }: ExplanationClock): VirtualNode {
   const max = `${Math.max(1, ...runs.map(({ durationMs }) => durationMs))}`;
   const rows = runs.map((run): PageRow => {
     const { startedAt, host, jobKey, manual, durationMs, outcome } = run;

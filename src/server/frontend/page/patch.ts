@@ -2,13 +2,13 @@
  * Patches a DOM subtree to match a virtual tree, leaving unchanged nodes untouched. The text selection, typed
  * input and keyboard focus are preserved, even when their row moves.
  */
-import type { Tree, VirtualElement } from "./vdom.ts";
+import type { VirtualElement, VirtualNode } from "./vdom.ts";
 
 const elementType = 1;
 const textType = 3;
 const svgTags: ReadonlySet<string> = new Set(["svg", "g", "rect", "line", "circle", "text"]);
 
-export function patch(document: Document, parent: Element, trees: readonly Tree[]): void {
+export function patch(document: Document, parent: Element, trees: readonly VirtualNode[]): void {
   const focused = document.activeElement;
   patchChildren(document, parent, trees);
   // Moving an element drops its focus, so restore it.
@@ -16,7 +16,7 @@ export function patch(document: Document, parent: Element, trees: readonly Tree[
     (focused as HTMLElement | SVGElement).focus({ preventScroll: true });
 }
 
-function patchChildren(document: Document, parent: Element, trees: readonly Tree[]): void {
+function patchChildren(document: Document, parent: Element, trees: readonly VirtualNode[]): void {
   const before = Array.from(parent.childNodes);
   const keyed = new Map<string, Node>();
   const others: Node[] = [];
@@ -50,14 +50,14 @@ function keyOf(node: Node): string | null {
   return node.nodeType === elementType ? (node as Element).getAttribute("data-key") : null;
 }
 
-function isLike(node: Node, tree: Tree): boolean {
+function isLike(node: Node, tree: VirtualNode): boolean {
   if (typeof tree === "string") return node.nodeType === textType;
   if (node.nodeType !== elementType) return false;
   const { localName, id } = node as Element;
   return localName === tree.tag && id === (tree.attributes["id"] ?? "");
 }
 
-function createDomNode(document: Document, tree: Tree): Node {
+function createDomNode(document: Document, tree: VirtualNode): Node {
   if (typeof tree === "string") return document.createTextNode(tree);
   const { tag } = tree;
   return svgTags.has(tag)

@@ -5,7 +5,7 @@
 import type { HistoryGapView } from "../../../api/types.ts";
 import type { Bar, BarRow } from "./bars.ts";
 import { type Span, type Tick, ticksOf } from "./time-axis.ts";
-import { type Child, part, type Tree } from "./vdom.ts";
+import { type Child, part, type VirtualNode } from "./vdom.ts";
 
 export interface Chart {
   readonly rows: readonly BarRow[];
@@ -24,7 +24,7 @@ const trackHeight = 22;
 /** Outcomes differ by shape as well as by color. */
 const marks: Readonly<Partial<Record<Bar["outcome"], string>>> = { failed: "!", lost: "×", timeout: "" };
 
-export function chartOf(chart: Chart): Tree {
+export function chartOf(chart: Chart): VirtualNode {
   const { rows, span, zone, selected, headingOf } = chart;
   const ticks = ticksOf(span, zone);
   const bars = rows.flatMap((row) => row.bars.map(({ bar }) => bar));
@@ -47,9 +47,9 @@ function rowOf(
   ticks: readonly Tick[],
   chart: Chart,
   tabStop: Bar | undefined,
-): Tree {
+): VirtualNode {
   const { span, gaps, selected, describe } = chart;
-  const shade = ({ from, to }: HistoryGapView): Tree => {
+  const shade = ({ from, to }: HistoryGapView): VirtualNode => {
     const gap = { fromMs: from === undefined ? 0 : Date.parse(from), toMs: Date.parse(to) };
     return part("rect", { class: "gap", ...extentOf(gap, span), height: "100%" });
   };
@@ -77,7 +77,7 @@ function rowOf(
 
 function shapesOf(bar: Bar, span: Span, top: number): Child {
   const { fromMs, grantedMs, toMs, outcome } = bar;
-  const box = (name: string, of: Span, height: number): Tree => {
+  const box = (name: string, of: Span, height: number): VirtualNode => {
     const y = String(top + (trackHeight - height) / 2);
     return part("rect", { class: name, ...extentOf(of, span), y, height: String(height), rx: "2" });
   };
@@ -94,7 +94,7 @@ function shapesOf(bar: Bar, span: Span, top: number): Child {
   ];
 }
 
-export const legend: Tree = part(
+export const legend: VirtualNode = part(
   "p",
   { class: "legend small" },
   [

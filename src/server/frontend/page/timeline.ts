@@ -7,7 +7,7 @@ import { hashOf, isInList, type TimelineLocation } from "./location.ts";
 import { dayMs, hourMs, localTime, type Span } from "./time-axis.ts";
 import { chartOf, legend } from "./timeline-chart.ts";
 import { untrustedText } from "./untrusted-text.ts";
-import { type Child, part, type Tree, type VirtualElement } from "./vdom.ts";
+import { type Child, part, type VirtualElement, type VirtualNode } from "./vdom.ts";
 
 export interface Timeline {
   readonly location: TimelineLocation;
@@ -31,7 +31,7 @@ const choices: readonly (readonly [title: string, lastMs: number | undefined])[]
   ["30 d", 30 * dayMs],
 ];
 
-export function timelineOf(timeline: Timeline): Tree {
+export function timelineOf(timeline: Timeline): VirtualNode {
   const { location, zone } = timeline;
   const all = barsOf(timeline);
   const span = spanOf(timeline, all);
@@ -113,7 +113,7 @@ function widened({ fromMs, toMs }: Span, fraction: number): Span {
   return { fromMs: Math.floor(fromMs - marginMs), toMs: Math.ceil(toMs + marginMs) };
 }
 
-function rangeLinks(location: TimelineLocation): Tree {
+function rangeLinks(location: TimelineLocation): VirtualNode {
   return part(
     "nav",
     { "aria-label": "Period" },
@@ -125,10 +125,10 @@ function rangeLinks(location: TimelineLocation): Tree {
 }
 
 /** Unlike the links above, these lead to an address that shows the same period tomorrow. */
-function periodControls(location: TimelineLocation, { fromMs, toMs }: Span, zone: string): Tree {
+function periodControls(location: TimelineLocation, { fromMs, toMs }: Span, zone: string): VirtualNode {
   const { range } = location;
   const isFixed = range !== undefined && "fromMs" in range;
-  const linkOf = (title: string, lengths: number): Tree => {
+  const linkOf = (title: string, lengths: number): VirtualNode => {
     const shifted = (ms: number): number => Math.max(0, Math.round(ms + lengths * (toMs - fromMs)));
     return part(
       "a",
@@ -209,7 +209,7 @@ function describe(bar: Bar, zone: string): string {
   return `${bar.name}: ${bar.label || bar.sessionRef}${token}. ${factsOf(bar, zone)}; ${bar.ending}.`;
 }
 
-function detailsOf(bar: Bar | undefined, { location, zone }: Timeline): Tree {
+function detailsOf(bar: Bar | undefined, { location, zone }: Timeline): VirtualNode {
   if (bar === undefined)
     return part(
       "div",
@@ -250,7 +250,7 @@ function rowOf(bar: Bar, { location, zone, selected }: Timeline): PageRow {
 }
 
 /** Limits the height of a long table. The keyboard can scroll only what it can focus. */
-export function scrolling(section: VirtualElement): Tree {
+export function scrolling(section: VirtualElement): VirtualNode {
   return part(
     "div",
     { class: "scrolling" },

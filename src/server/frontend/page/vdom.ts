@@ -6,13 +6,13 @@
 export interface VirtualElement {
   readonly tag: string;
   readonly attributes: Readonly<Record<string, string>>;
-  readonly children: readonly Tree[];
+  readonly children: readonly VirtualNode[];
 }
 
-export type Tree = VirtualElement | string;
+export type VirtualNode = VirtualElement | string;
 
 /** `undefined` children are skipped. */
-export type Child = Tree | undefined | readonly Child[];
+export type Child = VirtualNode | undefined | readonly Child[];
 
 /** Creates a virtual element. Attributes whose value is undefined are omitted. */
 export function part(
@@ -26,7 +26,7 @@ export function part(
   return { tag, attributes: Object.fromEntries(present), children: joined(children.flatMap(flat)) };
 }
 
-function flat(child: Child): readonly Tree[] {
+function flat(child: Child): readonly VirtualNode[] {
   if (child === undefined || child === "") return [];
   return isList(child) ? child.flatMap(flat) : [child];
 }
@@ -36,8 +36,8 @@ function isList(child: Child): child is readonly Child[] {
 }
 
 /** Merges adjacent text nodes, as an HTML parser does. */
-function joined(children: readonly Tree[]): readonly Tree[] {
-  const all: Tree[] = [];
+function joined(children: readonly VirtualNode[]): readonly VirtualNode[] {
+  const all: VirtualNode[] = [];
   for (const child of children) {
     const last = all[all.length - 1];
     if (typeof child === "string" && typeof last === "string") all[all.length - 1] = last + child;
@@ -49,7 +49,7 @@ function joined(children: readonly Tree[]): readonly Tree[] {
 /** Void elements, which have no content and no end tag. */
 const voidElements: ReadonlySet<string> = new Set(["input", "link", "meta"]);
 
-export function htmlOf(tree: Tree): string {
+export function htmlOf(tree: VirtualNode): string {
   if (typeof tree === "string") return escaped(tree);
   const { tag, attributes, children } = tree;
   const written = Object.entries(attributes).map(([name, value]) => ` ${name}="${escaped(value)}"`);

@@ -18,7 +18,7 @@ import { sessionsPage } from "./sessions.ts";
 import { localTime } from "./time-axis.ts";
 import { timelineOf } from "./timeline.ts";
 import { untrustedText } from "./untrusted-text.ts";
-import { type Child, part, type Tree } from "./vdom.ts";
+import { type Child, part, type VirtualNode } from "./vdom.ts";
 
 export interface PageState {
   /** The latest data, if any. */
@@ -44,7 +44,7 @@ export interface PageState {
 }
 
 /** Renders the contents of `<body>`. */
-export function pageOf(state: PageState): readonly Tree[] {
+export function pageOf(state: PageState): readonly VirtualNode[] {
   const { seen, at, failure, tokenPrompt } = state;
   const location = seen?.location ?? { kind: "overview" };
   const searched =
@@ -118,7 +118,7 @@ const sectionOf: Readonly<Record<PageLocation["kind"], keyof typeof sections>> =
   cluster: "Cluster",
 };
 
-function navigation(seen: PageData | undefined): Tree {
+function navigation(seen: PageData | undefined): VirtualNode {
   const current =
     seen?.found.kind === "name" && seen.found.job ? "Jobs" : seen && sectionOf[seen.location.kind];
   const links = Object.entries(sections).map(([title, href]) =>
@@ -145,7 +145,7 @@ function caveatsOf({ cluster, scope, found }: PageData): Child {
   );
 }
 
-function tokenForm(error: string): Tree {
+function tokenForm(error: string): VirtualNode {
   return part(
     "form",
     { id: "token", class: "panel" },

@@ -4,7 +4,7 @@
  */
 import { type Caller, hasRole } from "../../../api/access.ts";
 import { type Identified, isAwaitingKey } from "../listener/authenticate.ts";
-import { fairnessKeyOf } from "../listener/fair-share.ts";
+import { realmOfCaller } from "../listener/fair-share.ts";
 import type { OnLimit } from "../listener/limits.ts";
 import { commandOf, execute } from "./commands.ts";
 import { type Keys, NeedsCommit } from "./keys.ts";
@@ -13,7 +13,7 @@ import { bytesIn, Channels, ErrorReply, ok, type RedisReply, Status } from "./re
 import { encodeReply, type RequestLimits, RequestReader, RespProtocolError, requestLimits } from "./resp.ts";
 import { runScript } from "./script.ts";
 import type { Scripts } from "./scripts.ts";
-import { bytesOf, type Step, Transaction, valuesIn, Watched } from "./transaction.ts";
+import { bytesOf, type DeferredReply, Transaction, valuesIn, Watched } from "./transaction.ts";
 
 /** The node and cluster services that a connection uses. */
 export interface RedisConnectionHost {
@@ -175,7 +175,7 @@ export class RedisConnection {
    * Queues a reply, or a step that computes one. Captures the session state now, because later requests may
    * change it before the step runs.
    */
-  #enqueueReply(result: Step | RedisReply, request: readonly string[] = []): void {
+  #enqueueReply(result: DeferredReply | RedisReply, request: readonly string[] = []): void {
     const { version, database, token } = this.#session;
     const pending: PendingReply = { text: undefined, bytes: 0 };
     const setReply = (reply: RedisReply): void => {
@@ -185,15 +185,15 @@ export class RedisConnection {
     };
     const caller =
       this.#identified !== undefined && "caller" in this.#identified ? this.#identified.caller : {};
-    const owner = fairnessKeyOf(caller);
+    const realm = realmOfCaller(caller);
     const requestClass =
       typeof result === "function" ? this.#host.keys.classOf(request, database) : "ordinary";
-    if (this.#pending.length === 0) this.#queueKey = `${requestClass} ${owner}`;
+    if (this.#pending.length === 0) this.#queueKey = `${requestClass} ${realm}`;
     this.#pending.push(pending);
     if (typeof result !== "function") return setReply(result);
     const values = valuesIn(request);
     this.#host.keys.submit({
-      caller: owner,
+      realm,
       requestClass,
       queueKey: this.#queueKey,
       bytes: bytesOf(request),
@@ -226,7 +226,7 @@ export class RedisConnection {
   }
 
   /** Authorizes a request. A client without any permission may run only `handshakeCommands`. */
-  #admit(request: readonly string[]): Step | RedisReply {
+  #admit(request: readonly string[]): DeferredReply | RedisReply {
     const name = (request[0] ?? "").toUpperCase();
     const { token } = this.#session;
     const identified = this.#identified;
@@ -254,7 +254,7 @@ export class RedisConnection {
    * transaction. FENCE is rejected inside a transaction, as are commands that change connection state, such
    * as AUTH and SELECT.
    */
-  #handle(name: string, request: readonly string[]): Step | RedisReply {
+  #handle(name: string, request: readonly string[]): DeferredReply | RedisReply {
     const words = request.slice(1);
     const { transaction } = this.#session;
     const command = RedisConnection.#commands.get(name) ?? (() => this.#keyCommand(request));
@@ -266,7 +266,7 @@ export class RedisConnection {
     return rejection ?? new Status("QUEUED");
   }
 
-  #keyCommand(request: readonly string[]): Step | ErrorReply {
+  #keyCommand(request: readonly string[]): DeferredReply | ErrorReply {
     const command = commandOf(request);
     if (command instanceof ErrorReply && command.text.startsWith("ERR unknown"))
       this.#host.onUnsupported((request[0] ?? "").toUpperCase());
@@ -275,7 +275,7 @@ export class RedisConnection {
 
   /** Commands other than the key commands in `commands.ts`. */
   static readonly #commands = new Map(
-    Object.entries<(me: RedisConnection, words: readonly string[]) => Step | RedisReply>({
+    Object.entries<(me: RedisConnection, words: readonly string[]) => DeferredReply | RedisReply>({
       PING: (me, [text]) => {
         const { isListening, version } = me.#session;
         return isListening && version === 2 ? ["pong", text ?? ""] : (text ?? new Status("PONG"));
@@ -321,7 +321,9 @@ export class RedisConnection {
     return reply;
   }
 
-  #hello([version = String(this.#session.version), ...options]: readonly string[]): Step | RedisReply {
+  #hello([version = String(this.#session.version), ...options]: readonly string[]):
+    | DeferredReply
+    | RedisReply {
     if (!/^[23]$/.test(version)) return new ErrorReply("NOPROTO unsupported protocol version");
     this.#become({ version: version === "2" ? 2 : 3 });
     const about = { ...product, proto: Number(version), id: 1, modules: [] };
@@ -333,10 +335,10 @@ export class RedisConnection {
   }
 
   /**
-   * Checks the token in a deferred `Step`, which delays the reply until a quorum has confirmed this node's
+   * Checks the token in a deferred `DeferredReply`, which delays the reply until a quorum has confirmed this node's
    * leadership. A deposed leader might not know about a new token.
    */
-  #auth(welcome: RedisReply, token = ""): Step | ErrorReply {
+  #auth(welcome: RedisReply, token = ""): DeferredReply | ErrorReply {
     if (!this.#host.hasTokens()) return new ErrorReply("ERR Client sent AUTH, but no password is set");
     this.#become({ token });
     const rejection = new ErrorReply("WRONGPASS the password is not a valid token");
@@ -408,7 +410,7 @@ export class RedisConnection {
     return script instanceof ErrorReply ? script : sha;
   }
 
-  #endTransaction(name: "EXEC" | "DISCARD"): Step | RedisReply {
+  #endTransaction(name: "EXEC" | "DISCARD"): DeferredReply | RedisReply {
     const { transaction, watched } = this.#session;
     if (transaction === undefined) return new ErrorReply(`ERR ${name} without MULTI`);
     this.#become({ transaction: undefined, watched: new Watched() });
@@ -425,7 +427,7 @@ function mapOf(fields: Readonly<Record<string, string>>): ReadonlyMap<string, Re
 function evaluation(
   script: Script | ErrorReply,
   [count = "", ...words]: readonly string[],
-): Step | ErrorReply {
+): DeferredReply | ErrorReply {
   if (script instanceof ErrorReply) return script;
   const keys = /^\d{1,4}$/.test(count) ? Number(count) : Infinity;
   if (keys > words.length) return new ErrorReply("ERR Number of keys can't be greater than number of args");
@@ -442,7 +444,7 @@ function evaluation(
  * FENCE: replies with the key's fencing token if the key has this value. A storage system can use the token
  * to reject requests from a stale holder.
  */
-function fence(key: string, value: string | undefined): Step {
+function fence(key: string, value: string | undefined): DeferredReply {
   return (space) => {
     const found = execute(space, ["GET", key]);
     if (found !== value) return found instanceof ErrorReply ? found : null;

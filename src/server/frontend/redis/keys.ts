@@ -18,7 +18,7 @@ import { BatchKeySpace, isOwnedBy } from "./space.ts";
 
 export interface KeysRequest {
   /** The fairness key for memory accounting. */
-  readonly caller: string;
+  readonly realm: string;
   readonly requestClass: RequestClass;
   /** Requests with the same key are executed in order, and take turns with those of other keys. */
   readonly queueKey: string;
@@ -106,8 +106,8 @@ export class Keys {
   }
 
   submit(request: KeysRequest): void {
-    const { caller, bytes, requestClass, queueKey } = request;
-    if (!this.#bytes[requestClass].take(caller, bytes)) {
+    const { realm, bytes, requestClass, queueKey } = request;
+    if (!this.#bytes[requestClass].take(realm, bytes)) {
       this.#host.onLimit?.("overloaded", "requests", rejected);
       return request.onReply(tooMany);
     }
@@ -215,7 +215,7 @@ export class Keys {
    * request. `replies` is undefined if the outcome is unknown or this node is not the leader.
    */
   #finish(requests: readonly KeysRequest[], replies?: ErrorReply | readonly RedisReply[]): void {
-    for (const { caller, bytes, requestClass } of requests) this.#bytes[requestClass].release(caller, bytes);
+    for (const { realm, bytes, requestClass } of requests) this.#bytes[requestClass].release(realm, bytes);
     this.#batchMax = Math.min(requestsMax, 2 * this.#batchMax);
     this.#startThreshold = Math.min(this.#batchMax, this.#size + requests.length);
     if (this.#startThreshold > 1) this.#host.after(gatherMs, () => this.#begin());

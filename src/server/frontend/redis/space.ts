@@ -6,7 +6,7 @@ import type { AccessRole, Caller } from "../../../api/access.ts";
 import { utf8Length } from "../../../api/names.ts";
 import { barrierEnd } from "../../../core/locks/barriers.ts";
 import type { KeyChange, Metadata } from "../../../core/locks/commands.ts";
-import { isKey, type Resource } from "../../../core/locks/records.ts";
+import { isKey, type LiveResource } from "../../../core/locks/records.ts";
 import type { View } from "../../node/contract.ts";
 import { accessDenialOf, hasExpired } from "../listener/authenticate.ts";
 import type { KeyEntry, KeySpace, RedisValue } from "./commands.ts";
@@ -14,7 +14,7 @@ import { lockNameOf, storedNameOf } from "./names.ts";
 import { ErrorReply, replyOf } from "./reply.ts";
 
 interface AccessedKey {
-  readonly resource: Resource | undefined;
+  readonly resource: LiveResource | undefined;
   entry: KeyEntry;
   change: KeyChange;
 }
@@ -96,10 +96,10 @@ export class BatchKeySpace implements KeySpace {
     if (bytes > metadataBytes)
       throw new ErrorReply(`ERR value is too long: the metadataBytes setting allows ${metadataBytes} bytes`);
     this.#write(bytes);
-    const keptMs = change.fate === "same" ? "kept" : change.leaseMs;
+    const keptMs = change.effect === "same" ? "kept" : change.leaseMs;
     const leaseMs = lease === "kept" ? keptMs : lease === "none" ? undefined : lease;
-    const effect = before === undefined || change.fate === "new" ? "new" : "changed";
-    accessed.change = { ...change, fate: effect, value: metadata, leaseMs };
+    const effect = before === undefined || change.effect === "new" ? "new" : "changed";
+    accessed.change = { ...change, effect, value: metadata, leaseMs };
     const leftMs = leaseMs === "kept" ? before?.leftMs : leaseMs;
     accessed.entry = { kind: "key", value, leftMs, fence: before?.fence };
   }
@@ -107,7 +107,7 @@ export class BatchKeySpace implements KeySpace {
   free(key: string): void {
     const accessed = this.#find(key, "acquire");
     const { resource, change } = accessed;
-    accessed.change = { ...change, fate: resource ? "freed" : "same", value: [], leaseMs: undefined };
+    accessed.change = { ...change, effect: resource ? "freed" : "same", value: [], leaseMs: undefined };
     // If a claim made through the HTTP API is waiting, it gets the lock next, so later requests in this batch
     // see the key as locked.
     const isWanted = resource !== undefined && resource.queue.size > 0;
@@ -117,7 +117,7 @@ export class BatchKeySpace implements KeySpace {
   /** Returns the batch's changes, or undefined if there are none. */
   changes(): readonly KeyChange[] | undefined {
     const keys = Array.from(this.#accessed.values(), ({ change }) => change);
-    return keys.every(({ fate: effect }) => effect === "same") ? undefined : keys;
+    return keys.every(({ effect }) => effect === "same") ? undefined : keys;
   }
 
   /** All key accesses go through this method, so it also checks the client's permissions. */
@@ -143,7 +143,7 @@ export class BatchKeySpace implements KeySpace {
     this.#write(name.length);
     const resource = this.#view.state.resources.get(name);
     const seen = resource?.revision ?? 0;
-    const change = { name, seen, fate: "same", value: [], leaseMs: undefined } as const;
+    const change = { name, seen, effect: "same", value: [], leaseMs: undefined } as const;
     const accessed = { resource, entry: entryOf(resource, this.#view.clusterTimeMs), change };
     this.#accessed.set(name, accessed);
     return accessed;
@@ -198,7 +198,7 @@ function lengthOf(value: RedisValue | undefined): number {
   return bytes;
 }
 
-function entryOf(resource: Resource | undefined, nowMs: number): KeyEntry {
+function entryOf(resource: LiveResource | undefined, nowMs: number): KeyEntry {
   if (resource === undefined) return { kind: "free" };
   if (resource.kind === "semaphore") return { kind: "semaphore" };
   const holder = resource.holders.first();

@@ -7,7 +7,7 @@ import { bytesIn, ErrorReply, ok, type RedisReply, replyBytesMax, replyOf } from
 import type { BatchKeySpace } from "./space.ts";
 
 /** Computes a reply when the request's batch is evaluated (`keys.ts`). */
-export type Step = (space: BatchKeySpace) => RedisReply;
+export type DeferredReply = (space: BatchKeySpace) => RedisReply;
 
 const transactionBytesMax = 1_048_576;
 const watchedMax = 1_024;
@@ -31,7 +31,7 @@ const tooLong = new ErrorReply(
 
 export class Transaction {
   #bytes = 0;
-  #parts: (Step | RedisReply)[] = [];
+  #parts: (DeferredReply | RedisReply)[] = [];
   #values: string[] = [];
   #isAborted = false;
 
@@ -43,7 +43,7 @@ export class Transaction {
    * Queues a request, which `read` converts into a step or reply. An error in the request drops all queued
    * steps, because EXEC will abort.
    */
-  add(request: readonly string[], read: () => Step | RedisReply): ErrorReply | undefined {
+  add(request: readonly string[], read: () => DeferredReply | RedisReply): ErrorReply | undefined {
     this.#bytes += bytesOf(request);
     const fits = this.#bytes <= transactionBytesMax;
     const part = fits ? read() : new ErrorReply(`ERR transaction exceeds ${transactionBytesMax} bytes`);
@@ -60,7 +60,7 @@ export class Transaction {
   }
 
   /** Handles EXEC. Returns the step that runs the transaction, or an error if the transaction was aborted. */
-  execute(watched: Watched): Step | ErrorReply {
+  execute(watched: Watched): DeferredReply | ErrorReply {
     if (this.#isAborted) return new ErrorReply("EXECABORT Transaction discarded because of previous errors.");
     return (space) => {
       space.requester = { ...space.requester, values: this.#values };

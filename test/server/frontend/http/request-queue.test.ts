@@ -9,8 +9,8 @@ import {
 } from "../../../../src/server/frontend/handlers/load-shedding/request-queue.ts";
 import { until } from "../../../support/wait.ts";
 
-function arrival(handle: () => void, reject: () => void = unexpected, owner = ""): IncomingRequest {
-  return { owner: () => owner, handle, reject };
+function arrival(handle: () => void, reject: () => void = unexpected, realm = ""): IncomingRequest {
+  return { realm: () => realm, handle, reject };
 }
 
 function unexpected(): never {
@@ -120,13 +120,13 @@ it("the request queue sheds new requests when the queue delay is too long, but n
 it("the request queue serves callers round-robin, and sheds only the caller whose requests waited too long", async () => {
   const queue = new RequestQueue(Infinity);
   const done: string[] = [];
-  const submit = (owner: string) =>
+  const submit = (realm: string) =>
     queue.submit(
       "ordinary",
       arrival(
-        () => done.push(owner),
-        () => done.push(`${owner} rejected`),
-        owner,
+        () => done.push(realm),
+        () => done.push(`${realm} rejected`),
+        realm,
       ),
     );
   exhaustBudget(queue);
@@ -228,8 +228,8 @@ describe("a backlogged request queue", () => {
   it("bounds the reserve, and shares it between callers", () => {
     const { submit, drain } = createBacklogged(100_000);
 
-    for (let i = 0; i < 100; i++) submit("renewal", "loud", { owner: () => "loud" });
-    submit("renewal", "quiet", { owner: () => "quiet" });
+    for (let i = 0; i < 100; i++) submit("renewal", "loud", { realm: () => "loud" });
+    submit("renewal", "quiet", { realm: () => "quiet" });
 
     const done = drain();
     expect(done).toContain("loud rejected");

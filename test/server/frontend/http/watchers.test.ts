@@ -37,9 +37,9 @@ describe("the prefix index", () => {
 describe("fair sharing between callers", () => {
   it("never lets one caller, or a group of greedy callers, take every slot", () => {
     const slots = new FairShare(1_000);
-    const takeAll = (caller: string): number => {
+    const takeAll = (realm: string): number => {
       let count = 0;
-      while (slots.take(caller)) count++;
+      while (slots.take(realm)) count++;
       return count;
     };
 
@@ -93,7 +93,7 @@ class WatcherFixture {
 
   #watch(about: string, since: number): void {
     const watcher: Watcher = {
-      caller: "",
+      realm: "",
       prefix: about,
       since,
       isEager: about.startsWith("eager"),

@@ -1,8 +1,8 @@
 import { describe, expect, it } from "vitest";
 import type { HistoryClaimView, HistoryView } from "../../../../src/api/types.ts";
 import { finishedBars, rowsOf } from "../../../../src/server/frontend/page/bars.ts";
-import { idleTable } from "../../../../src/server/frontend/page/idle-names.ts";
 import { hashOf, parseLocation } from "../../../../src/server/frontend/page/location.ts";
+import { idleTable } from "../../../../src/server/frontend/page/locks.ts";
 import { ticksOf } from "../../../../src/server/frontend/page/time-axis.ts";
 import { type Timeline, timelineOf } from "../../../../src/server/frontend/page/timeline.ts";
 import { htmlOf } from "../../../../src/server/frontend/page/vdom.ts";

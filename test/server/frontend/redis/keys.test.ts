@@ -44,14 +44,14 @@ async function start(
     run: (...args: readonly string[]) => RedisReply,
     args: readonly string[] = [],
     bytes = 1,
-    caller = "",
+    realm = "",
   ) =>
     new Promise<RedisReply | undefined>((resolve) => {
       const requestClass = keys.classOf(args, 0);
       keys.submit({
-        caller,
+        realm,
         requestClass,
-        queueKey: caller,
+        queueKey: realm,
         bytes,
         decide: (space) => {
           space.begin(adminContext);
@@ -63,8 +63,8 @@ async function start(
       });
     });
   const send = (text: string) => decide(() => null, text.split(" "));
-  const sendSized = (bytes: number, text: string, caller?: string) =>
-    decide(() => null, text.split(" "), bytes, caller);
+  const sendSized = (bytes: number, text: string, realm?: string) =>
+    decide(() => null, text.split(" "), bytes, realm);
   return { node: member.node, keys, failures, decide, send, sendSized };
 }
 
@@ -197,7 +197,7 @@ it("Redis commands are served round-robin by caller", async () => {
   // Each command takes so long that the remaining commands are deferred to a later batch.
   const { sendSized } = await start({}, {}, () => (now += 20));
   const completed: string[] = [];
-  const track = (text: string, caller: string) => sendSized(1, text, caller).then(() => completed.push(text));
+  const track = (text: string, realm: string) => sendSized(1, text, realm).then(() => completed.push(text));
 
   await Promise.all([
     ...Array.from({ length: 50 }, (_, i) => track(`SET busy${i} v`, "busy")),
@@ -268,7 +268,7 @@ describe("a Redis holder", () => {
       {},
       {
         propose: (proposal, reply) =>
-          isFull && proposal.kind === "change-keys" && proposal.keys.some(({ fate }) => fate === "new")
+          isFull && proposal.kind === "change-keys" && proposal.keys.some(({ effect }) => effect === "new")
             ? reply({ kind: "overloaded", reason: "log-full" })
             : node.propose(proposal, reply),
       },
@@ -294,7 +294,7 @@ it("an exception while replying drops only that connection", async () => {
   const onReply = (): never => {
     throw bug;
   };
-  const request = { caller: "", requestClass: "ordinary", queueKey: "", bytes: 1 } as const;
+  const request = { realm: "", requestClass: "ordinary", queueKey: "", bytes: 1 } as const;
 
   keys.submit({ ...request, decide: () => ok, onReply, flush: () => undefined, drop });
 

@@ -46,7 +46,7 @@ it("a pre-upgrade key with unescaped whitespace keeps its old lock name until it
   const stored = () => storedNameOf("job ", bench.state);
   const before = stored();
   const value = [["value", "x"]] as const;
-  bench.do({ kind: "change-keys", keys: [{ name: before, seen: 0, fate: "new", value, leaseMs: 5_000 }] });
+  bench.do({ kind: "change-keys", keys: [{ name: before, seen: 0, effect: "new", value, leaseMs: 5_000 }] });
 
   bench.raiseVersion();
   const during = stored();

@@ -15,7 +15,7 @@ interface RemoteQuery {
   readonly method: keyof HistoryReader;
   readonly parameters: HistoryRequest;
   readonly grants: readonly RoleGrant[];
-  /** The caller's key for fair scheduling. */
+  /** The caller's realm, under the name that the peer protocol has for it. */
   readonly owner: string;
   readonly ranges?: readonly RevisionRange[] | undefined;
 }
@@ -54,12 +54,12 @@ export class HistorySearches {
 
   /** Calls `finish` once, without a result if the search was abandoned. */
   run<Result>(
-    owner: string,
+    realm: string,
     search: HistorySearch<Result>,
     isAbandoned: () => boolean,
     finish: (result?: Result) => void,
   ): void {
-    this.#scheduler.submit(owner, (done) => {
+    this.#scheduler.submit(realm, (done) => {
       if (isAbandoned()) {
         search.cancel();
         finish();
@@ -87,20 +87,20 @@ export class HistorySearches {
 
   handleMessage(member: string, message: HistoryMessage): void {
     if (!("query" in message)) return this.#pending.get(message.history)?.(message.result);
-    const { method, parameters, grants, owner, ranges } = message.query;
+    const { method, parameters, grants, owner: realm, ranges } = message.query;
     const respond = (result?: unknown): void => void this.#send(member, { history: message.history, result });
     const [node, history] = [this.#options.node(), this.#options.history?.()];
     if (node === undefined || history === undefined) return respond();
     const query = parseQuery(parameters, { grants }, () => presentOf(node));
     const search = history[method](ranges === undefined ? query : { ...query, ranges, present: undefined });
-    if (!this.slots.take(owner)) return respond();
+    if (!this.slots.take(realm)) return respond();
     const deadlineMs = performance.now() + memberTimeoutMs;
     this.run<unknown>(
-      owner,
+      realm,
       search,
       () => performance.now() > deadlineMs,
       (result) => {
-        this.slots.release(owner);
+        this.slots.release(realm);
         respond(result);
       },
     );

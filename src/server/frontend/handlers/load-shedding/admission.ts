@@ -99,24 +99,24 @@ export class Admission {
   }
 
   /** Counts a request as pending until `releaseSlot`, or returns the reason for rejecting it. */
-  takeSlot(requestClass: RequestClass, owner: string, connection: ConnectionLoad): Problem | undefined {
+  takeSlot(requestClass: RequestClass, realm: string, connection: ConnectionLoad): Problem | undefined {
     if (connection.pending[requestClass] >= connection.requestsMax) return tooManyPending;
-    if (!this.#slots[requestClass].take(owner)) return tooManyRequests;
+    if (!this.#slots[requestClass].take(realm)) return tooManyRequests;
     connection.pending[requestClass]++;
     return undefined;
   }
 
-  releaseSlot(requestClass: RequestClass, owner: string, connection: ConnectionLoad): void {
-    this.#slots[requestClass].release(owner);
+  releaseSlot(requestClass: RequestClass, realm: string, connection: ConnectionLoad): void {
+    this.#slots[requestClass].release(realm);
     connection.pending[requestClass]--;
   }
 
   /** Reserves memory for a request body until `releaseBody`, or returns the reason for rejecting it. */
-  takeBody(requestClass: RequestClass, owner: string, bytes: number): Problem | undefined {
-    return this.#bodies[requestClass].take(owner, bytes) ? undefined : tooManyBytes;
+  takeBody(requestClass: RequestClass, realm: string, bytes: number): Problem | undefined {
+    return this.#bodies[requestClass].take(realm, bytes) ? undefined : tooManyBytes;
   }
 
-  releaseBody(requestClass: RequestClass, owner: string, bytes: number): void {
-    this.#bodies[requestClass].release(owner, bytes);
+  releaseBody(requestClass: RequestClass, realm: string, bytes: number): void {
+    this.#bodies[requestClass].release(realm, bytes);
   }
 }

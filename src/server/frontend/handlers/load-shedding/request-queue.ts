@@ -19,8 +19,8 @@ const overheadBytes = 512;
 
 /** Exactly one of `handle` and `reject` is called. `reject` is called immediately. No method may throw. */
 export interface IncomingRequest {
-  /** Returns the caller's fairness key (`fairnessKeyOf`). Called only if the request has to wait. */
-  owner(): string;
+  /** Returns the caller's realm (`realmOfCaller`). Called only if the request has to wait. */
+  realm(): string;
   /** The size of the request's text, if it has been read. */
   readonly bytes?: number;
   /** The estimated time for work that `handle` only starts, such as reading a body. */
@@ -50,7 +50,7 @@ const realLoop: EventLoop = { nowMs: () => performance.now(), afterTurn: (run) =
 /** One caller's queued requests of one class. Invariant: not empty. */
 interface Backlog {
   readonly requestClass: RequestClass;
-  readonly owner: string;
+  readonly realm: string;
   readonly requests: LinkedList<{ readonly request: IncomingRequest; readonly sinceMs: number }>;
 }
 
@@ -81,12 +81,12 @@ export class RequestQueue {
     const isFirst = this.#urgent.size === 0 && (isUrgent(requestClass) || mayOthersRun);
     const nowMs = this.#loop.nowMs();
     if (isFirst && this.#hasTime(nowMs)) return this.#handle(request);
-    const owner = request.owner();
-    const backlog = this.#backlogs.get(keyOf(requestClass, owner));
+    const realm = request.realm();
+    const backlog = this.#backlogs.get(keyOf(requestClass, realm));
     const waitedMs = nowMs - (backlog?.requests.oldest?.sinceMs ?? nowMs);
     const isLate = requestClass === "ordinary" && waitedMs > waitMsMax;
-    if (isLate || !this.#bytes[requestClass].take(owner, bytesOf(request))) return request.reject();
-    (backlog ?? this.#addBacklog(requestClass, owner)).requests.add({ request, sinceMs: nowMs });
+    if (isLate || !this.#bytes[requestClass].take(realm, bytesOf(request))) return request.reject();
+    (backlog ?? this.#addBacklog(requestClass, realm)).requests.add({ request, sinceMs: nowMs });
     if (!isUrgent(requestClass)) request.order?.add(request);
   }
 
@@ -101,9 +101,9 @@ export class RequestQueue {
     this.#schedule();
   }
 
-  #addBacklog(requestClass: RequestClass, owner: string): Backlog {
-    const backlog: Backlog = { requestClass, owner, requests: new LinkedList() };
-    this.#backlogs.set(keyOf(requestClass, owner), backlog);
+  #addBacklog(requestClass: RequestClass, realm: string): Backlog {
+    const backlog: Backlog = { requestClass, realm, requests: new LinkedList() };
+    this.#backlogs.set(keyOf(requestClass, realm), backlog);
     (isUrgent(requestClass) ? this.#urgent : this.#others).add(backlog);
     return backlog;
   }
@@ -145,11 +145,11 @@ export class RequestQueue {
   #handleNextOf(rotation: LinkedList<Backlog>): void {
     if (rotation.size === 0) return;
     const backlog = takeOldest(rotation);
-    const { requestClass, owner, requests } = backlog;
+    const { requestClass, realm, requests } = backlog;
     const { request } = takeOldest(requests);
     if (requests.size > 0) rotation.add(backlog);
-    else this.#backlogs.delete(keyOf(requestClass, owner));
-    this.#bytes[requestClass].release(owner, bytesOf(request));
+    else this.#backlogs.delete(keyOf(requestClass, realm));
+    this.#bytes[requestClass].release(realm, bytesOf(request));
     const { order } = request;
     this.#handle(order === undefined || isUrgent(requestClass) ? request : takeOldest(order));
   }
@@ -164,8 +164,8 @@ function isUrgent(requestClass: RequestClass): boolean {
   return requestClass === "renewal" || requestClass === "probe";
 }
 
-function keyOf(requestClass: RequestClass, owner: string): string {
-  return `${requestClass} ${owner}`;
+function keyOf(requestClass: RequestClass, realm: string): string {
+  return `${requestClass} ${realm}`;
 }
 
 function bytesOf({ bytes = 0 }: IncomingRequest): number {

@@ -1,7 +1,7 @@
 /** Runs scans of all locks or sessions in time slices (`slice-scheduler.ts`). */
 import type { Scan } from "../../../../base/scan.ts";
 import type { View } from "../../../node/contract.ts";
-import { fairnessKeyOf } from "../../listener/fair-share.ts";
+import { realmOfCaller } from "../../listener/fair-share.ts";
 import type { Exchange } from "../exchange.ts";
 import { tooManyPending } from "../render/problems.ts";
 
@@ -34,7 +34,7 @@ export function scheduleScan<Result>(
     if (next.done === true) finish(next.value as Result, latestView());
     return next.done !== true;
   };
-  context.scans.submit(fairnessKeyOf(request.caller), (done) => {
+  context.scans.submit(realmOfCaller(request.caller), (done) => {
     let hasMore = false;
     exchange.guard(() => {
       hasMore = !exchange.isOver && step();

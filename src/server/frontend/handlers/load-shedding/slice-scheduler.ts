@@ -10,13 +10,13 @@ const shortMs = 0.5;
 const sliceMs = 4;
 
 /** Runs one step of a job, and calls `done` once, immediately or later. Must not throw. */
-export type Step = (done: (hasMore: boolean) => void) => void;
+export type SliceStep = (done: (hasMore: boolean) => void) => void;
 
 export class SliceScheduler {
   readonly #nowMs: () => number;
   readonly #after: (ms: number, run: () => void) => unknown;
   readonly #pauseRatio: number;
-  readonly #waiting = new RoundRobinQueue<Step>();
+  readonly #waiting = new RoundRobinQueue<SliceStep>();
   /** True during a slice and the pause that follows it. */
   #isBusy = false;
 
@@ -28,20 +28,20 @@ export class SliceScheduler {
   }
 
   /** Starts the job immediately, or queues it until the caller's turn. */
-  submit(caller: string, step: Step): void {
-    this.#waiting.add(caller, step);
+  submit(realm: string, step: SliceStep): void {
+    this.#waiting.add(realm, step);
     if (!this.#isBusy) this.#runSlice();
   }
 
   #runSlice(beganMs = this.#nowMs()): void {
     this.#isBusy = true;
     for (let next = this.#waiting.rotate(); next !== undefined; next = this.#waiting.rotate()) {
-      const { caller, item: step } = next;
+      const { key: realm, item: step } = next;
       // A step that finishes immediately continues this loop, because recursion could overflow the stack.
       let hasReturned = false;
       let continues = false;
       step((hasMore) => {
-        if (!hasMore) this.#waiting.remove(caller, step);
+        if (!hasMore) this.#waiting.remove(realm, step);
         const tookMs = this.#nowMs() - beganMs;
         if (tookMs > (hasMore ? sliceMs : shortMs))
           this.#after(this.#pauseRatio * tookMs, () => this.#runSlice());

@@ -14,9 +14,9 @@ import {
   type Barrier,
   type Claim,
   keysSessionId,
-  type Lock,
-  type Resource,
-  type Semaphore,
+  type LiveLock,
+  type LiveResource,
+  type LiveSemaphore,
 } from "../../../../core/locks/records.ts";
 import { claimedPartOf } from "../../../../core/locks/resources.ts";
 import type { View } from "../../../node/contract.ts";
@@ -50,25 +50,29 @@ function noteOf(
   return note && { note: note.text, noteFence: note.fence, noteAt: wallTime(note.wallMs) };
 }
 
-export function lockStateOf(lock: Lock, clusterTimeMs: number): LockView["state"] {
+export function lockStateOf(lock: LiveLock, clusterTimeMs: number): LockView["state"] {
   return lock.mode !== undefined ? "held" : availableInMs(lock, clusterTimeMs) > 0 ? "delayed" : "free";
 }
 
 /** Returns the milliseconds until all lock-delays and hand-backs on the resource have ended. */
-function availableInMs(resource: Resource, clusterTimeMs: number): number {
+function availableInMs(resource: LiveResource, clusterTimeMs: number): number {
   if (resource.barriers.size === 0) return 0;
   return Math.max(0, barrierBlock(resource, Infinity).availableAt - clusterTimeMs);
 }
 
 /** Renders a lock or semaphore as a list item. */
-export function summaryOf(resource: Resource, view: View, budget: ResponseBudget): LockView | SemaphoreView {
+export function summaryOf(
+  resource: LiveResource,
+  view: View,
+  budget: ResponseBudget,
+): LockView | SemaphoreView {
   return resource.kind === "lock"
     ? lockSummary(resource, view, budget)
     : semaphoreSummary(resource, view, budget);
 }
 
 /** Renders a lock as a list item, without its queue. */
-export function lockSummary(lock: Lock, view: View, budget: ResponseBudget, fence?: string): LockView {
+export function lockSummary(lock: LiveLock, view: View, budget: ResponseBudget, fence?: string): LockView {
   const { clusterTimeMs } = view;
   const leftMs = availableInMs(lock, clusterTimeMs);
   return {
@@ -83,7 +87,7 @@ export function lockSummary(lock: Lock, view: View, budget: ResponseBudget, fenc
   };
 }
 
-export function lockView(lock: Lock, view: View, budget: ResponseBudget, fence?: string): LockView {
+export function lockView(lock: LiveLock, view: View, budget: ResponseBudget, fence?: string): LockView {
   const queue = first(lock.queue, queueShown, (claim) => ({
     ...queuedView(claim, view),
     mode: claimedPartOf(claim, lock)?.mode === "shared" ? ("shared" as const) : ("exclusive" as const),
@@ -102,7 +106,7 @@ export function lockView(lock: Lock, view: View, budget: ResponseBudget, fence?:
 
 /** Renders a semaphore as a list item, without its queue. */
 export function semaphoreSummary(
-  semaphore: Semaphore,
+  semaphore: LiveSemaphore,
   view: View,
   budget: ResponseBudget,
   fence?: string,
@@ -126,7 +130,7 @@ export function semaphoreSummary(
 }
 
 export function semaphoreView(
-  semaphore: Semaphore,
+  semaphore: LiveSemaphore,
   view: View,
   budget: ResponseBudget,
   fence?: string,
@@ -155,7 +159,7 @@ function withLeases<Holder extends HolderView>(
   });
 }
 
-function handBacksOf(resource: Resource, view: View): Pick<LockView, "handBacks"> {
+function handBacksOf(resource: LiveResource, view: View): Pick<LockView, "handBacks"> {
   if (availableInMs(resource, view.clusterTimeMs) === 0) return {};
   const handBacks: HandBackView[] = [];
   for (const barrier of resource.barriers) {
@@ -198,7 +202,7 @@ function holderView(claim: Claim, view: View, budget: ResponseBudget): HolderVie
   };
 }
 
-function waited(resource: Resource, { state, clusterTimeMs }: View): { readonly waitedMs?: number } {
+function waited(resource: LiveResource, { state, clusterTimeMs }: View): { readonly waitedMs?: number } {
   const claim = firstBlockedWaiter(state, resource) ?? resource.queue.first();
   return claim === undefined ? {} : { waitedMs: Math.max(0, clusterTimeMs - claim.enqueuedAt) };
 }
@@ -218,7 +222,7 @@ function queuedView(
   };
 }
 
-function holdersOf({ holders }: Resource, fence: string | undefined): Iterable<Claim> {
+function holdersOf({ holders }: LiveResource, fence: string | undefined): Iterable<Claim> {
   return fence === undefined ? holders : [...holders].filter(({ grant }) => grant?.fence === Number(fence));
 }
 

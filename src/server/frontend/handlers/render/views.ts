@@ -32,7 +32,7 @@ import {
   type ClaimedResource,
   type ClaimRejection,
   keysSessionId,
-  type Lock,
+  type LiveLock,
   ownDeadline,
   type Session,
   tokenNameIn,
@@ -375,7 +375,7 @@ const lastHolds = new WeakMap<Barrier, { readonly delayedBy?: EndedHolderView }>
  * Returns the ended hold that put the lock in lock-delay, or an empty object if its claim is no longer
  * remembered.
  */
-export function delayedBy(lock: Lock, { state }: View): { readonly delayedBy?: EndedHolderView } {
+export function delayedBy(lock: LiveLock, { state }: View): { readonly delayedBy?: EndedHolderView } {
   const { barriers } = lock;
   if (barriers.size === 0) return {};
   // Called for its side effect: `barrierBlock` sorts the barriers if necessary.

@@ -5,7 +5,7 @@
  */
 import { batchMax, batchOperations } from "../../../../api/schemas.ts";
 import { LinkedList } from "../../../../base/linked-list.ts";
-import { fairnessKeyOf } from "../../listener/fair-share.ts";
+import { realmOfCaller } from "../../listener/fair-share.ts";
 import { ClientConnection, type Exchange } from "../exchange.ts";
 import type { Dispatch, HandlerRequest } from "../handler-request.ts";
 import { batchRoutes, classOf } from "../load-shedding/admission.ts";
@@ -137,7 +137,7 @@ class RunningBatch {
     const translated = translators[op](operation);
     const match = { kind: "route", id: batchRoutes[op], param: "" } as const;
     context.requestQueue.submit(classOf(match, request, this.#exchange.node), {
-      owner: () => fairnessKeyOf(request.caller),
+      realm: () => realmOfCaller(request.caller),
       order: this.#order,
       handle: () => {
         const problem = this.#exchange.isOver ? undefined : this.#begin(op, translated, i);

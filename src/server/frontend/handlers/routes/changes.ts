@@ -4,7 +4,7 @@
  * changes have the same order and revisions on all nodes.
  */
 import type { HoldfastNode, NotLeading } from "../../../node/contract.ts";
-import { fairnessKeyOf } from "../../listener/fair-share.ts";
+import { realmOfCaller } from "../../listener/fair-share.ts";
 import type { Exchange } from "../exchange.ts";
 import type { Dispatch, HandlerRequest } from "../handler-request.ts";
 import { invalid } from "../render/problems.ts";
@@ -59,13 +59,13 @@ function follow(exchange: Exchange<"get-changes">, incoming: HandlerRequest, isR
   if (since === undefined && last === undefined && pollMs === 0)
     return exchange.respond(200, { revision: latestRevision(node), changes: [] });
   const watchers = context.watchersOf(node);
-  const owner = fairnessKeyOf(caller);
+  const realm = realmOfCaller(caller);
   const slots = pollMs > 0 ? watchers.waiting : watchers.immediate;
-  if (!slots.take(owner)) {
+  if (!slots.take(realm)) {
     const detail = `Too many concurrent watch requests: you have used your share of this node's ${watchersMax} slots. Try another node.`;
     return exchange.reject("overloaded", detail, { reason: "watchers", max: watchersMax });
   }
-  exchange.onEnd(() => slots.release(owner));
+  exchange.onEnd(() => slots.release(realm));
   let filter = new ChangeFilter(caller, query);
   const newest = count === undefined ? undefined : new LatestChangesScan(count, node.staleView().revision);
   let isLast = pollMs === 0;
@@ -89,7 +89,7 @@ function follow(exchange: Exchange<"get-changes">, incoming: HandlerRequest, isR
     return { work, next: found.hasMore ? "more" : "wait" };
   };
   const watcher: Watcher = {
-    caller: owner,
+    realm,
     prefix: name ?? query.prefix ?? "",
     since: since === undefined ? latestRevision(node) : Number(since),
     isEager: query.eager === "true",

@@ -11,7 +11,7 @@ import { countSessions } from "../../../../core/locks/records.ts";
 import { firstToExpire } from "../../../certs/folder.ts";
 import type { FetchStatus, NodeStatus, View } from "../../../node/contract.ts";
 import { memoryReportOf } from "../../../node/memory-report.ts";
-import { fairnessKeyOf } from "../../listener/fair-share.ts";
+import { realmOfCaller } from "../../listener/fair-share.ts";
 import type { HttpServerOptions } from "../contract.ts";
 import type { Exchange } from "../exchange.ts";
 import type { Dispatch, HandlerRequest } from "../handler-request.ts";
@@ -31,7 +31,7 @@ export function getCluster(exchange: Exchange<"get-cluster">, _: Dispatch, incom
       // The token may have been deleted during the wait.
       if (reauthorize(exchange, incoming) !== undefined) respondWithCluster(exchange);
     });
-  const remove = context.failoverPolls.add(node, fairnessKeyOf(request.caller), { ...query, respond });
+  const remove = context.failoverPolls.add(node, realmOfCaller(request.caller), { ...query, respond });
   if (remove !== undefined) return exchange.onEnd(remove);
   const { max } = context.failoverPolls;
   const detail = `Too many concurrent afterTerm long polls: you have used your share of this node's ${max} slots. Try another node.`;

@@ -5,7 +5,7 @@
 import { createRoleFilter } from "../../../../api/access.ts";
 import type { HistoryQuery, HistoryReader, HistorySearch } from "../../../history/contract.ts";
 import { completePage, completeSummary, type Merging } from "../../../history/merge.ts";
-import { fairnessKeyOf } from "../../listener/fair-share.ts";
+import { realmOfCaller } from "../../listener/fair-share.ts";
 import type { Exchange } from "../exchange.ts";
 import { currentUntilMs, parseQuery, presentOf } from "../history/query.ts";
 import { pageView, summaryView } from "../history/views.ts";
@@ -42,8 +42,8 @@ function serve<Result>(
       "not-found",
       "This node keeps no history: node.historyBytes is 0, or its log reports a history-error.",
     );
-  const owner = fairnessKeyOf(request.caller);
-  if (!searches.slots.take(owner))
+  const realm = realmOfCaller(request.caller);
+  if (!searches.slots.take(realm))
     return exchange.reject(
       "overloaded",
       "Too many concurrent history requests. Retry, or try another node.",
@@ -51,7 +51,7 @@ function serve<Result>(
     );
   exchange.reportStaleness();
   const asOf = asOfNow(exchange);
-  const remote = { method, parameters, grants: request.caller.grants, owner };
+  const remote = { method, parameters, grants: request.caller.grants, owner: realm };
   let deadlineMs: number | undefined;
   const advance = (merging: Merging<Result> | undefined, received?: Result): void => {
     let next: ReturnType<Merging<Result>["next"]> | undefined;
@@ -59,14 +59,14 @@ function serve<Result>(
       next = exchange.isOver ? undefined : merging?.next(received);
       if (next?.done === true) exchange.respond(200, { ...asOf, ...render(next.value, query) });
     });
-    if (next === undefined || next.done === true) return searches.slots.release(owner);
+    if (next === undefined || next.done === true) return searches.slots.release(realm);
     deadlineMs ??= performance.now() + mergeMsMax;
     if (performance.now() > deadlineMs) return advance(merging);
     const { member, ranges } = next.value;
     searches.request<Result>(member, { ...remote, ranges }, (result) => advance(merging, result));
   };
   searches.run(
-    owner,
+    realm,
     search,
     () => exchange.isOver,
     (own) => {

@@ -7,7 +7,7 @@ import type { LockView, OldestView, SemaphoreView } from "../../../../api/types.
 import { present } from "../../../../base/assert.ts";
 import type { Scan } from "../../../../base/scan.ts";
 import { delayedResources, oldestHolds, oldestWaits } from "../../../../core/locks/oldest.ts";
-import type { Claim, ClaimSelector, Resource } from "../../../../core/locks/records.ts";
+import type { Claim, ClaimSelector, LiveResource } from "../../../../core/locks/records.ts";
 import { resourceRejectionOf } from "../../../../core/locks/resources.ts";
 import type { View } from "../../../node/contract.ts";
 import type { Exchange } from "../exchange.ts";
@@ -66,7 +66,8 @@ export function getOldest(exchange: Exchange<"get-oldest">): void {
 type OldestNames = Readonly<Record<"holds" | "waits" | "delayed", readonly string[]>>;
 
 function* scanOldest(state: View["state"], wanted: ClaimSelector): Scan<OldestNames> {
-  const namesOf = (resources: readonly Resource[]): readonly string[] => resources.map(({ name }) => name);
+  const namesOf = (resources: readonly LiveResource[]): readonly string[] =>
+    resources.map(({ name }) => name);
   const holds = namesOf(resourcesOf(yield* oldestHolds(state, wanted), wanted));
   const waits = namesOf(resourcesOf(yield* oldestWaits(state, wanted), wanted));
   return { holds, waits, delayed: namesOf(yield* delayedResources(state, wanted)) };
@@ -74,10 +75,10 @@ function* scanOldest(state: View["state"], wanted: ClaimSelector): Scan<OldestNa
 
 function oldestView(names: OldestNames, view: View): OldestView {
   const { state, clusterTimeMs, revision } = view;
-  const find = (name: string): Resource | readonly [] => state.resources.get(name) ?? [];
+  const find = (name: string): LiveResource | readonly [] => state.resources.get(name) ?? [];
   const holds = names.holds.flatMap(find).filter(({ holders }) => holders.size > 0);
   const waits = names.waits.flatMap(find).filter(({ queue }) => queue.size > 0);
-  const render = (resource: Resource, budget: ResponseBudget): LockView | SemaphoreView =>
+  const render = (resource: LiveResource, budget: ResponseBudget): LockView | SemaphoreView =>
     summaryOf(resource, view, budget);
   const [held, waited] = [renderWithinBudget(holds, render), renderWithinBudget(waits, render)];
   const closed = renderWithinBudget(names.delayed.flatMap(find), render);
@@ -96,7 +97,7 @@ function oldestView(names: OldestNames, view: View): OldestView {
  * Returns one resource per claim: the one that the claim is waiting for, or else its first. Duplicates are
  * removed, so each resource is listed at the position of its oldest claim.
  */
-function resourcesOf(claims: readonly Claim[], { isWanted }: ClaimSelector): readonly Resource[] {
+function resourcesOf(claims: readonly Claim[], { isWanted }: ClaimSelector): readonly LiveResource[] {
   const resources = claims.map((claim) => {
     const seen = claim.resources.filter(({ resource }) => isWanted(resource.name));
     const awaited = claim.state === "waiting" && seen.find((claimed) => resourceRejectionOf(claimed, claim));

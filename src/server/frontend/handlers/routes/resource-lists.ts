@@ -2,7 +2,7 @@
 
 import { createRoleFilter, singleNames } from "../../../../api/access.ts";
 import { type Scan, scanEach, stepItems } from "../../../../base/scan.ts";
-import type { Lock, LockNote, Resource, Semaphore } from "../../../../core/locks/records.ts";
+import type { LiveLock, LiveResource, LiveSemaphore, LockNote } from "../../../../core/locks/records.ts";
 import type { Changes } from "../../../node/change-feed.ts";
 import type { View } from "../../../node/contract.ts";
 import type { Exchange } from "../exchange.ts";
@@ -31,9 +31,9 @@ function nameFilterOf({
 export function listLocks(exchange: Exchange<"list-locks">): void {
   const { state: wantedState } = exchange.request.query;
   const { isWanted, names } = nameFilterOf(exchange);
-  const isListed = (found: Resource, { clusterTimeMs }: View): found is Lock =>
+  const isListed = (found: LiveResource, { clusterTimeMs }: View): found is LiveLock =>
     found.kind === "lock" && (wantedState === undefined || lockStateOf(found, clusterTimeMs) === wantedState);
-  const find = (name: string, view: View): Lock | LockNote | undefined => {
+  const find = (name: string, view: View): LiveLock | LockNote | undefined => {
     const found = view.state.resources.get(name);
     if (found !== undefined) return isListed(found, view) ? found : undefined;
     // An unused lock has no record, but is listed as free if it has a note.
@@ -59,7 +59,7 @@ export function listLocks(exchange: Exchange<"list-locks">): void {
       if (isWanted(name) && find(name, exchange.node.staleView()) !== undefined) visit(name);
     });
   }
-  respondWithPage<Lock | LockNote>(exchange, {
+  respondWithPage<LiveLock | LockNote>(exchange, {
     scan,
     find,
     show: (found, view, budget) => {
@@ -88,7 +88,7 @@ function* scanChangedNames(changes: Changes, since: number, visit: (name: string
 
 export function listSemaphores(exchange: Exchange<"list-semaphores">): void {
   const { isWanted, names } = nameFilterOf(exchange);
-  respondWithPage<Semaphore>(exchange, {
+  respondWithPage<LiveSemaphore>(exchange, {
     scan: ({ state: { resources, semaphoreCount } }, visit) => {
       const named = names?.flatMap((name) => resources.get(name) ?? []);
       const candidates = named ?? (semaphoreCount === 0 ? [] : resources.busy());

@@ -4,7 +4,7 @@
  */
 import type { Caller } from "../../../../api/access.ts";
 import { resolveResourceName } from "../../../../core/locks/names.ts";
-import type { Lock, Semaphore } from "../../../../core/locks/records.ts";
+import type { LiveLock, LiveSemaphore } from "../../../../core/locks/records.ts";
 import type { Proposal } from "../../../node/contract.ts";
 import { expiredToken, hasExpired } from "../../listener/authenticate.ts";
 import type { Exchange } from "../exchange.ts";
@@ -30,7 +30,7 @@ export function getLock(exchange: Exchange<"get-lock">): void {
   );
 }
 
-function isHeldBy(resource: Lock | Semaphore | undefined, { realm }: Caller): boolean {
+function isHeldBy(resource: LiveLock | LiveSemaphore | undefined, { realm }: Caller): boolean {
   for (const { session } of resource?.holders ?? []) if (session.realm === realm) return true;
   return false;
 }

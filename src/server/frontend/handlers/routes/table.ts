@@ -26,8 +26,7 @@ import { getSessionClaims } from "./session-claims.ts";
 import { closeSession, getSession, keepAlive, killSession, listSessions, openSession } from "./sessions.ts";
 import { getSettings, putSettings } from "./settings.ts";
 import { endTokenSessions } from "./token-sessions.ts";
-import { deleteToken, listTokens, setToken } from "./tokens.ts";
-import { whoami } from "./whoami.ts";
+import { deleteToken, listTokens, setToken, whoami } from "./tokens.ts";
 
 /** A handler needs `request` to re-authorize its caller after a wait. */
 type Handler<Id extends NodeRoute> = (

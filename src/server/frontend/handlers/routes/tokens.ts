@@ -144,3 +144,11 @@ function tokenView(token: Token, { settings, shares }: View["state"]): TokenView
 export function expiryOf(wallMs: number | undefined): { readonly expiresAt?: string } {
   return wallMs === undefined ? {} : { expiresAt: wallTime(wallMs) };
 }
+
+/** GET /v1/whoami: returns the caller's identity and permissions, so that a client can verify its token. */
+export function whoami(exchange: Exchange<"whoami">): void {
+  const { name, id, grants, expiresWallMs, workload } = exchange.request.caller;
+  const identity =
+    name === undefined ? undefined : { name, id, ...(workload && { subject: workload.subject }) };
+  exchange.respond(200, { ...identity, grants, ...expiryOf(expiresWallMs) });
+}

@@ -87,14 +87,14 @@ class ScanPass {
 }
 
 /** The range to scan: from the starting revision (exclusive) to the node's last applied revision. */
-export interface RevisionRange {
+export interface ScanRange {
   readonly since: number;
   readonly now: number;
 }
 
 export function changesAfter(
   changes: Changes,
-  { since, now }: RevisionRange,
+  { since, now }: ScanRange,
   filter: ChangeFilter,
   cache: ChangeJsonCache,
 ): ChangeScanResult {

@@ -43,16 +43,16 @@ export class FailoverPolls {
 
   /**
    * Calls `poll.respond` once the client should fail over, or after `pollMs`. Returns a function that removes the
-   * poll, or undefined if `owner` has used up its share of the slots.
+   * poll, or undefined if `realm` has used up its share of the slots.
    */
-  add(node: HoldfastNode, owner: string, poll: PendingPoll): (() => void) | undefined {
-    if (!this.#slots.take(owner)) return undefined;
+  add(node: HoldfastNode, realm: string, poll: PendingPoll): (() => void) | undefined {
+    if (!this.#slots.take(realm)) return undefined;
     this.#pending.add(poll);
     const cancelTimeout = this.#after(poll.pollMs, poll.respond);
     if (this.#cancelCheck === undefined) this.#checkRepeatedly(node);
     return () => {
       cancelTimeout();
-      this.#slots.release(owner);
+      this.#slots.release(realm);
       this.#pending.delete(poll);
       if (this.#pending.size > 0) return;
       this.#cancelCheck?.();

@@ -13,7 +13,7 @@ import { ChangeJsonCache } from "./change-json.ts";
 
 export interface Watcher {
   /** Identifies the caller, for fair scheduling. */
-  readonly caller: string;
+  readonly realm: string;
   /** The name prefix being watched. */
   readonly prefix: string;
   /** The watcher needs only changes after this revision. */
@@ -104,7 +104,7 @@ export class Watchers {
   add(watcher: Watcher): void {
     if (!this.#isListening) this.#listen();
     if (this.#idle.remove(watcher.prefix, watcher)) watcher.since = Math.max(watcher.since, this.#seen);
-    this.#due.add(watcher.caller, watcher);
+    this.#due.add(watcher.realm, watcher);
     if (this.#clusterSummary === undefined) this.#checkCluster();
     if (!this.#isPausing) this.#runDue();
   }
@@ -119,7 +119,7 @@ export class Watchers {
   }
 
   remove(watcher: Watcher): void {
-    this.#due.remove(watcher.caller, watcher);
+    this.#due.remove(watcher.realm, watcher);
     this.#idle.remove(watcher.prefix, watcher);
     this.#eager.remove(watcher.prefix, watcher);
   }
@@ -131,7 +131,7 @@ export class Watchers {
       if (watcher === undefined) break;
       const progress = watcher.scan();
       work += scanWork + progress.work;
-      if (progress.next === "more") this.#due.add(watcher.caller, watcher);
+      if (progress.next === "more") this.#due.add(watcher.realm, watcher);
       else if (progress.next === "wait") this.#park(watcher);
     }
     if (work === 0) return;
@@ -159,7 +159,7 @@ export class Watchers {
     for (const watcher of this.#takeAffected(this.#eager, this.#seenEagerly)) {
       if (!this.#idle.remove(watcher.prefix, watcher)) continue;
       watcher.since = Math.max(watcher.since, this.#seen);
-      this.#due.add(watcher.caller, watcher);
+      this.#due.add(watcher.realm, watcher);
     }
     this.#isListeningEagerly = false;
     if (this.#eager.size > 0) this.#listenEagerly();
@@ -191,7 +191,7 @@ export class Watchers {
   #wake(): void {
     for (const watcher of this.#takeAffected(this.#idle, this.#seen)) {
       watcher.since = Math.max(watcher.since, this.#seen);
-      this.#due.add(watcher.caller, watcher);
+      this.#due.add(watcher.realm, watcher);
     }
     this.#isListening = false;
     if (this.size === 0) return;
