@@ -24,7 +24,10 @@ export function recordHistory(release: Release, seed: number, missing: Set<strin
   const recorder = new Recorder(release, missing);
   const { state } = recorder;
   const [steps = []] = fc.sample(release.history, { seed, numRuns: 1 });
-  for (const { time, command } of release.play(steps, {}).bench.log)
+  const pair = release.play(steps, {});
+  // Releases up to 0.6.0 call the machine `bench`.
+  const { log } = "bench" in pair ? (pair.bench as typeof pair.machine) : pair.machine;
+  for (const { time, command } of log)
     recorder.append(command === undefined ? "noop" : "command", time, command);
   // In some histories the state is still at version 1 here, as during a rolling upgrade.
   recorder.snapshot();

@@ -190,12 +190,14 @@ describe("the cluster health summary", () => {
 
 it("the health summary names a reachable member that has a problem, and the cause", () => {
   const problems = [{ code: "disk-stalled", detail: "n3 has a disk write that does not complete." }];
-  const sick = memberOf("n3", { problems });
+  const degraded = memberOf("n3", { problems });
 
-  expect(healthOf(clusterOf("n1", [n1, n2, sick]))).toEqual({
+  expect(healthOf(clusterOf("n1", [n1, n2, degraded]))).toEqual({
     level: "weak",
     title: "Degraded: n3 unhealthy. Leader: n1.",
     advice: [problems[0]?.detail],
   });
-  expect(healthOf(clusterOf("n1", [n1, memberOf("n2", down), sick])).advice).toContain(problems[0]?.detail);
+  expect(healthOf(clusterOf("n1", [n1, memberOf("n2", down), degraded])).advice).toContain(
+    problems[0]?.detail,
+  );
 });

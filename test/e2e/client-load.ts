@@ -62,9 +62,11 @@ export class ClientLoad {
     const { semaphores, lockDelayMs } = defaults;
     const parameters = { capacities: new Map(semaphores), drift: 0.01, lockDelayMs, keys: new Map() };
     const history = this.#history.finish(parameters);
-    const { operations, beliefs } = history;
+    const { operations, leaseIntervals } = history;
     const unknown = operations.filter(({ respondedAt }) => respondedAt === undefined).length;
-    process.stdout.write(`${operations.length} operations, ${unknown} unknown, ${beliefs.length} grants\n`);
+    process.stdout.write(
+      `${operations.length} operations, ${unknown} unknown, ${leaseIntervals.length} grants\n`,
+    );
     expect(this.#complaints).toEqual([]);
     expect(checkHistory(history)).toEqual([]);
     expect(unknown).toBeLessThanOrEqual(operations.length / 5);

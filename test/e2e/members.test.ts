@@ -246,7 +246,7 @@ it(`membership changes under load lose no acknowledged write (seed ${seed})`, as
   const restored = await restoredFrom(file);
 
   expect(sessionsLost(history)).toStrictEqual([]);
-  expect(restored).toBeGreaterThan(Math.max(...history.beliefs.map(({ fence }) => fence)));
+  expect(restored).toBeGreaterThan(Math.max(...history.leaseIntervals.map(({ fence }) => fence)));
 
   // None of the remaining nodes is an initial member, yet all of them recover from a full restart.
   await (nodes.get("restored") as ClusterNode).stop();

@@ -1,5 +1,5 @@
 /**
- * Writes a release's recording. `offer.json` contains the release's commands, routes and metrics. `types` and
+ * Writes a release's recording. `surface.json` contains the release's commands, routes and metrics. `types` and
  * `programs` contain its type declarations and documentation examples. Both compile against the current
  * sources unless there is a breaking change. `data` contains the files written by a cluster running the
  * release. `used.json` contains the responses and CLI output produced from those files. `clients`,
@@ -12,8 +12,8 @@ import { fileURLToPath } from "node:url";
 import { buildJar } from "../../interop/java/java.ts";
 import { surfaceOf } from "../../interop/java/surface.ts";
 import { chartSurface, goSurface, pythonSurface } from "../../interop/surfaces.ts";
-import { offer } from "./offer.ts";
 import { recordData } from "./record-data.ts";
+import { currentSurface } from "./surface.ts";
 import { use } from "./use.ts";
 
 const root = fileURLToPath(new URL("../../..", import.meta.url));
@@ -28,7 +28,7 @@ async function record(commit: string): Promise<void> {
   const folder = join(root, "test/compat/released", name);
   mkdirSync(folder);
 
-  writeFileSync(join(folder, "offer.json"), formatJson(offer()));
+  writeFileSync(join(folder, "surface.json"), formatJson(currentSurface()));
   writeFileSync(join(folder, "exports.ts"), recordTypes(join(folder, "types")));
   cpSync(join(root, "docs/examples"), join(folder, "programs"), { recursive: true });
   recordClients(folder);

@@ -72,7 +72,7 @@ describe("a snapshot", () => {
   it("restores the state and log position when read in pieces of any size", () => {
     check(
       fc.property(history, fc.integer({ min: 1, max: 5_000 }), (steps, pieceBytes) => {
-        const { state } = play(steps, {}).bench;
+        const { state } = play(steps, {}).machine;
 
         const found = read(bytesOf(state), () => pieceBytes);
 

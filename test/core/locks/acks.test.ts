@@ -5,19 +5,19 @@ import { ackOf } from "../../../src/core/locks/acks.ts";
 import type { Outcome } from "../../../src/core/locks/outcomes.ts";
 import { scaled } from "../../support/scale.ts";
 import { testSeeds } from "../../support/seed.ts";
-import { type AcquireOptions, Bench } from "./bench.ts";
+import { type AcquireOptions, TestMachine } from "./test-machine.ts";
 
-function bench(rememberedClaimsPerSession: number, sessions = ["s", "t"]): Bench {
-  const b = new Bench({ rememberedClaimsPerSession });
+function machine(rememberedClaimsPerSession: number, sessions = ["s", "t"]): TestMachine {
+  const b = new TestMachine({ rememberedClaimsPerSession });
   b.raiseVersion();
   for (const id of sessions) b.open(id, { ttlMs: 3_600_000 });
   return b;
 }
 
-const idOf = (b: Bench, session: string, n: number) => `${b.session(session).ref}_${n}`;
+const idOf = (b: TestMachine, session: string, n: number) => `${b.session(session).ref}_${n}`;
 
 /** Runs the claims `from` to `to`, each of which acknowledges the one before it. */
-function cycle(b: Bench, session: string, from: number, to: number): void {
+function cycle(b: TestMachine, session: string, from: number, to: number): void {
   for (let n = from; n <= to; n++) {
     b.acquire(session, idOf(b, session, n), { lock: session, acks: [n - 1] });
     b.release(session, idOf(b, session, n));
@@ -26,7 +26,7 @@ function cycle(b: Bench, session: string, from: number, to: number): void {
 
 describe("an acknowledged claim", () => {
   it("can be looked up until enough newer ones are acknowledged, and is never granted again", () => {
-    const b = bench(10);
+    const b = machine(10);
     cycle(b, "s", 1, 2);
     cycle(b, "t", 1, 10);
     expect(b.stateOf(idOf(b, "s", 1))).toBe("ended: released");
@@ -41,7 +41,7 @@ describe("an acknowledged claim", () => {
   });
 
   it("is forgotten although an earlier hold and an earlier wait continue", () => {
-    const b = bench(10);
+    const b = machine(10);
     b.acquire("s", idOf(b, "s", 1));
     b.acquire("s", idOf(b, "s", 2), { waitMs: 60_000 });
     cycle(b, "s", 3, 8);
@@ -54,7 +54,7 @@ describe("an acknowledged claim", () => {
   });
 
   it("stays if it has left a barrier", () => {
-    const b = bench(4);
+    const b = machine(4);
     b.acquire("s", idOf(b, "s", 1), { minHoldMs: 5_000 });
     b.release("s", idOf(b, "s", 1));
     cycle(b, "s", 2, 2);
@@ -65,7 +65,7 @@ describe("an acknowledged claim", () => {
   });
 
   it("must belong to the session, even if its ID suggests that it does", () => {
-    const b = bench(4, ["t"]);
+    const b = machine(4, ["t"]);
     b.release("t", "s-ref00000000000_1");
     b.open("s");
 
@@ -77,7 +77,7 @@ describe("an acknowledged claim", () => {
 });
 
 it("a cluster offers no ack while an older member could become the leader", () => {
-  const b = new Bench();
+  const b = new TestMachine();
   b.open("s");
   b.release("s", idOf(b, "s", 1));
   expect(ackOf(b.state, b.claim(idOf(b, "s", 1)))).toBeUndefined();
@@ -108,7 +108,7 @@ function play(seed: number, tamper = (acks: readonly number[]) => acks): number 
   // No session reaches its own limit, so only acknowledgments cause a claim to be forgotten.
   const limit = 12;
   const sessions = ["s", "t", "u", "v", "w", "x"];
-  const [real, reference] = [bench(limit, sessions), bench(1_000, sessions)];
+  const [real, reference] = [machine(limit, sessions), machine(1_000, sessions)];
   reference.checksEach = false;
   const sent: Request[] = [];
   const final = new Set<string>();
@@ -116,7 +116,7 @@ function play(seed: number, tamper = (acks: readonly number[]) => acks): number 
 
   const deliver = ({ session, n, options }: Request): void => {
     const id = idOf(real, session, n);
-    const send = (b: Bench) => (options ? b.acquire(session, id, options) : b.release(session, id));
+    const send = (b: TestMachine) => (options ? b.acquire(session, id, options) : b.release(session, id));
     const outcome = send(real);
     if (outcome.kind === "claim-conflict") {
       const hasResult = reference.state.claims.get(id) !== undefined;

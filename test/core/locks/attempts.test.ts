@@ -3,12 +3,12 @@ import { describe, expect, it } from "vitest";
 import type { JobOutcome } from "../../../src/base/job-outcomes.ts";
 import { attemptsMax, attemptsPerHoldMax } from "../../../src/core/locks/attempt-store.ts";
 import type { StartAttemptCommand } from "../../../src/core/locks/commands.ts";
-import { Bench } from "./bench.ts";
+import { TestMachine } from "./test-machine.ts";
 
 const hold = { sessionId: "s", claimId: "c" };
 const none = { leaseRef: undefined, key: undefined, name: undefined, schedule: undefined };
 
-class Steps extends Bench {
+class Steps extends TestMachine {
   constructor() {
     super();
     this.raiseVersion();

@@ -4,19 +4,19 @@
  */
 import { describe, expect, it } from "vitest";
 import { checkGrant, type GrantIdentity } from "../../../src/core/locks/check.ts";
-import { Bench } from "./bench.ts";
+import { TestMachine } from "./test-machine.ts";
 
 const wait = { waitMs: 60_000 } as const;
 
-function bench(): Bench {
-  const b = new Bench();
+function machine(): TestMachine {
+  const b = new TestMachine();
   for (const id of ["s", "t", "u"]) b.open(id, { ttlMs: 20_000, lockDelayMs: 0 });
   return b;
 }
 
 /** Returns the grant of a claim, as its holder would present it. */
 function grantOf(
-  b: Bench,
+  b: TestMachine,
   claimId: string,
   mode: GrantIdentity["mode"] = "exclusive",
   name = "a",
@@ -27,7 +27,7 @@ function grantOf(
 
 describe("a grant check", () => {
   it("returns `current` only if every field of the grant matches a hold", () => {
-    const b = bench();
+    const b = machine();
     b.acquire("s", "c");
     const grant = grantOf(b, "c");
 
@@ -44,7 +44,7 @@ describe("a grant check", () => {
   });
 
   it("returns `unknown` for a forgotten grant or another cluster's grant", () => {
-    const b = bench();
+    const b = machine();
     b.acquire("s", "c");
 
     expect(checkGrant(b.state, { ...grantOf(b, "c"), clusterId: "another" })).toEqual({
@@ -57,7 +57,7 @@ describe("a grant check", () => {
   });
 
   it("returns `superseded` with the newest fencing token after a later conflicting grant", () => {
-    const b = bench();
+    const b = machine();
     b.acquire("s", "c");
     const first = grantOf(b, "c");
     b.acquire("t", "d", wait);
@@ -69,7 +69,7 @@ describe("a grant check", () => {
   });
 
   it("returns `superseded` for a reader after a later writer, but not after a later reader", () => {
-    const b = bench();
+    const b = machine();
     b.acquire("s", "r1", { mode: "shared" });
     b.acquire("t", "r2", { mode: "shared" });
     const [r1, r2] = [grantOf(b, "r1", "shared"), grantOf(b, "r2", "shared")];
@@ -83,7 +83,7 @@ describe("a grant check", () => {
   });
 
   it("returns `superseded` for a writer if readers were granted later", () => {
-    const b = bench();
+    const b = machine();
     b.acquire("s", "w");
     const writer = grantOf(b, "w");
     b.acquire("t", "r", { mode: "shared", ...wait });
@@ -93,7 +93,7 @@ describe("a grant check", () => {
   });
 
   it("returns `released` for a released lock, and `expired` for a lost lock", () => {
-    const b = bench();
+    const b = machine();
     b.acquire("s", "released", { lock: "l1" });
     b.acquire("s", "max", { lock: "l2", maxHoldMs: 1_000 });
     b.acquire("t", "closed", { lock: "l3" });
@@ -115,7 +115,7 @@ describe("a grant check", () => {
   });
 
   it("returns `released` for permits, never `superseded`, because permit holders are unordered", () => {
-    const b = bench();
+    const b = machine();
     b.semaphore("a", 1);
     b.acquire("s", "c", { semaphore: "a" });
     const first = grantOf(b, "c", "permits");

@@ -1,23 +1,23 @@
 /** Tests claims, queues, lock-delay and idempotent IDs (Guarantees §3 and §4), with one test per rule. */
 import { describe, expect, it } from "vitest";
-import { Bench, firstFence } from "./bench.ts";
+import { firstFence, TestMachine } from "./test-machine.ts";
 
-function bench(settings: ConstructorParameters<typeof Bench>[0] = {}): Bench {
-  const b = new Bench(settings);
+function machine(settings: ConstructorParameters<typeof TestMachine>[0] = {}): TestMachine {
+  const b = new TestMachine(settings);
   for (const id of ["s", "t", "u"]) b.open(id, { ttlMs: 60_000 });
   return b;
 }
 
 describe("acquire", () => {
   it("grants a free lock immediately, with the next fencing token", () => {
-    const b = bench();
+    const b = machine();
 
     expect(b.acquire("s", "c")).toMatchObject({ kind: "claim", claim: { state: "held" } });
     expect(b.claim("c").grant?.fence).toBe(firstFence + 1);
   });
 
   it("rejects a try-lock of a held lock and reports the holder", () => {
-    const b = bench();
+    const b = machine();
     b.acquire("s", "c");
     b.acquire("t", "d");
 
@@ -30,7 +30,7 @@ describe("acquire", () => {
   });
 
   it("queues waiters and grants them the lock in arrival order", () => {
-    const b = bench();
+    const b = machine();
     b.acquire("s", "c");
     b.acquire("t", "d", { waitMs: 1_000 });
     b.acquire("u", "e", { waitMs: 1_000 });
@@ -42,7 +42,7 @@ describe("acquire", () => {
   });
 
   it("grants the lock to exactly one waiter in the same entry as the release", () => {
-    const b = bench();
+    const b = machine();
     b.acquire("s", "c");
     for (let i = 0; i < 1_000; i++) b.acquire("t", `w${i}`, { waitMs: 1_000 });
 
@@ -52,7 +52,7 @@ describe("acquire", () => {
   });
 
   it("never lets a new claim bypass the queue, even while the lock has no holder (no barging)", () => {
-    const b = bench();
+    const b = machine();
     b.open("dead", { ttlMs: 6_000, lockDelayMs: 1_000 });
     b.acquire("dead", "c");
     b.acquire("t", "d", { waitMs: 60_000 });
@@ -66,7 +66,7 @@ describe("acquire", () => {
   });
 
   it("times out a waiter at its deadline, and that outcome is final", () => {
-    const b = bench();
+    const b = machine();
     b.acquire("s", "c");
     b.acquire("t", "d", { waitMs: 1_000 });
     b.advance(1_000);
@@ -78,7 +78,7 @@ describe("acquire", () => {
   });
 
   it("does not grant the lock to a waiter that expires in the same entry as the release", () => {
-    const b = bench({ sweepBudget: 1 });
+    const b = machine({ sweepBudget: 1 });
     b.acquire("s", "c");
     b.acquire("t", "d", { waitMs: 1_000 });
     b.acquire("u", "e", { waitMs: 5_000 });
@@ -90,7 +90,7 @@ describe("acquire", () => {
   });
 
   it("does not grant a held lock to the next waiter when an earlier waiter expires", () => {
-    const b = bench();
+    const b = machine();
     b.open("dead", { ttlMs: 6_000 });
     b.acquire("s", "c");
     b.acquire("dead", "d", { waitMs: 60_000 });
@@ -107,7 +107,7 @@ describe("acquire", () => {
   });
 
   it("grants nothing to an ended, expired or unknown session (I5, etcd #11456)", () => {
-    const b = bench();
+    const b = machine();
     b.open("dead", { ttlMs: 6_000 });
     b.time += 6_000;
 
@@ -117,7 +117,7 @@ describe("acquire", () => {
   });
 
   it("serves the oldest waiter first, with the lower fencing token, when one entry frees several locks", () => {
-    const b = bench();
+    const b = machine();
     b.open("dead", { ttlMs: 6_000, lockDelayMs: 0 });
     b.acquire("dead", "x", { lock: "x" });
     b.acquire("dead", "y", { lock: "y" });
@@ -131,7 +131,7 @@ describe("acquire", () => {
 
 describe("cascading expiry", () => {
   it("ends all sessions that expire together, even if they wait for each other's locks", () => {
-    const b = new Bench();
+    const b = new TestMachine();
     for (const id of ["a", "s", "w"]) b.open(id, { lockDelayMs: 0 });
     b.acquire("s", "s1", { lock: "1" });
     b.acquire("a", "x1", { lock: "1", waitMs: 60_000 });
@@ -151,7 +151,7 @@ describe("regardless of sweep progress", () => {
     const settings = { sweepBudget };
 
     it(`cancelling a grant after its session has expired ends the claim as expired, with lock-delay (budget ${sweepBudget})`, () => {
-      const b = new Bench(settings);
+      const b = new TestMachine(settings);
       b.open("a", { ttlMs: 6_000 });
       b.open("z", { ttlMs: 6_000, lockDelayMs: 5_000 });
       b.acquire("z", "c");
@@ -163,7 +163,7 @@ describe("regardless of sweep progress", () => {
     });
 
     it(`releasing an expired waiting claim ends it as timed out (budget ${sweepBudget})`, () => {
-      const b = new Bench(settings);
+      const b = new TestMachine(settings);
       b.open("a", { ttlMs: 6_000 });
       for (const id of ["h", "w"]) b.open(id, { ttlMs: 60_000 });
       b.acquire("h", "hold");
@@ -176,7 +176,7 @@ describe("regardless of sweep progress", () => {
     });
 
     it(`expired waiters and sessions do not count toward any limit or queue length (budget ${sweepBudget})`, () => {
-      const b = new Bench({ ...settings, waitersPerName: 3, sessions: 6 });
+      const b = new TestMachine({ ...settings, waitersPerName: 3, sessions: 6 });
       for (const id of ["h", "n", "s0", "s1", "s2"]) b.open(id, { ttlMs: 60_000 });
       b.open("x", { ttlMs: 6_000 });
       b.acquire("h", "hold");
@@ -192,7 +192,7 @@ describe("regardless of sweep progress", () => {
     });
 
     it(`a session that expired in one term is not revived by the next term's grace period (budget ${sweepBudget})`, () => {
-      const b = new Bench(settings);
+      const b = new TestMachine(settings);
       for (const id of ["a", "b", "z"]) b.open(id, { ttlMs: 6_000 });
       b.advance(6_000);
       b.startTerm();
@@ -205,7 +205,7 @@ describe("regardless of sweep progress", () => {
 
 describe("a session-scoped claim ID (<ref>_<n>)", () => {
   it("that has been evicted from the history gets a `forgotten` conflict on release, and no record is created", () => {
-    const b = bench({ rememberedClaimsPerSession: 2 });
+    const b = machine({ rememberedClaimsPerSession: 2 });
     const { ref } = b.session("s");
     for (let n = 1; n <= 5; n++) {
       b.acquire("s", `${ref}_${n}`);
@@ -217,7 +217,7 @@ describe("a session-scoped claim ID (<ref>_<n>)", () => {
   });
 
   it("cannot be used by another session", () => {
-    const b = bench();
+    const b = machine();
     const { ref } = b.session("s");
 
     expect(b.release("t", `${ref}_1`)).toEqual({ kind: "claim-conflict", forgotten: false });
@@ -228,7 +228,7 @@ describe("a session-scoped claim ID (<ref>_<n>)", () => {
 
 describe("idempotent claim IDs", () => {
   it("a retried acquire returns the same claim and does not queue twice (zk-ruby#54)", () => {
-    const b = bench();
+    const b = machine();
     b.acquire("s", "c");
     b.acquire("t", "d", { waitMs: 5_000 });
     for (let i = 0; i < 50; i++)
@@ -239,7 +239,7 @@ describe("idempotent claim IDs", () => {
   });
 
   it("reusing an ID for another session or another lock is a conflict", () => {
-    const b = bench();
+    const b = machine();
     b.acquire("s", "c");
 
     expect(b.acquire("t", "c")).toEqual({ kind: "claim-conflict", forgotten: false });
@@ -247,7 +247,7 @@ describe("idempotent claim IDs", () => {
   });
 
   it("retrying a rejected or timed-out claim returns the same result, even if the lock is now free", () => {
-    const b = bench();
+    const b = machine();
     b.acquire("s", "c");
     b.acquire("t", "d");
     b.acquire("u", "e", { waitMs: 100 });
@@ -263,7 +263,7 @@ describe("idempotent claim IDs", () => {
   });
 
   it("retrying a released or cancelled claim returns claim-ended", () => {
-    const b = bench();
+    const b = machine();
     b.acquire("s", "c");
     b.acquire("t", "d", { waitMs: 100 });
     b.release("t", "d");
@@ -274,7 +274,7 @@ describe("idempotent claim IDs", () => {
   });
 
   it("releasing an unknown ID prevents a delayed acquire with that ID from being granted", () => {
-    const b = bench();
+    const b = machine();
 
     expect(b.release("s", "c")).toMatchObject({ kind: "released", claim: { end: { reason: "cancelled" } } });
     expect(b.acquire("s", "c")).toMatchObject({ kind: "claim-ended" });
@@ -282,7 +282,7 @@ describe("idempotent claim IDs", () => {
   });
 
   it("an acquire that reuses a sequential ID (<ref>_<n>) is rejected even after the original claim is forgotten", () => {
-    const b = bench({ rememberedClaimsPerSession: 2 });
+    const b = machine({ rememberedClaimsPerSession: 2 });
     const { ref } = b.session("s");
     for (let n = 1; n <= 5; n++) {
       b.acquire("s", `${ref}_${n}`);
@@ -296,7 +296,7 @@ describe("idempotent claim IDs", () => {
   });
 
   it("the number of remembered claims is bounded across all sessions", () => {
-    const b = bench({ rememberedClaims: 10, rememberedClaimsPerSession: 100 });
+    const b = machine({ rememberedClaims: 10, rememberedClaimsPerSession: 100 });
     for (let i = 0; i < 50; i++) {
       b.acquire("s", `c${i}`);
       b.release("s", `c${i}`);
@@ -309,7 +309,7 @@ describe("idempotent claim IDs", () => {
 
 describe("release", () => {
   it("targets one claim, so a late retry cannot free a newer hold of the same lock (etcd #22082)", () => {
-    const b = bench();
+    const b = machine();
     b.acquire("s", "c");
     b.release("s", "c");
     b.acquire("s", "d");
@@ -319,7 +319,7 @@ describe("release", () => {
   });
 
   it("by another session is rejected and changes nothing", () => {
-    const b = bench();
+    const b = machine();
     b.acquire("s", "c");
 
     expect(b.release("t", "c")).toEqual({ kind: "not-holder" });
@@ -327,7 +327,7 @@ describe("release", () => {
   });
 
   it("of a lost hold reports the loss and its reason, even after the session has ended", () => {
-    const b = bench();
+    const b = machine();
     b.open("dead", { ttlMs: 6_000 });
     b.acquire("dead", "c");
     b.advance(6_000);
@@ -337,7 +337,7 @@ describe("release", () => {
   });
 
   it("after the session was closed succeeds instead of reporting a loss", () => {
-    const b = bench();
+    const b = machine();
     b.acquire("s", "c");
     b.close("s");
 
@@ -348,7 +348,7 @@ describe("release", () => {
   });
 
   it("removes the lock from the state if it is left idle", () => {
-    const b = bench();
+    const b = machine();
     for (let i = 0; i < 100; i++) {
       b.acquire("s", `c${i}`, { lock: `lock-${i}` });
       b.release("s", `c${i}`);
@@ -358,7 +358,7 @@ describe("release", () => {
   });
 
   it("does not reset a lock's fencing token, which keeps increasing when the lock is reacquired", () => {
-    const b = bench();
+    const b = machine();
     const fences: number[] = [];
     for (let i = 0; i < 5; i++) {
       b.acquire("s", `c${i}`);
@@ -380,7 +380,7 @@ describe("lock-delay", () => {
   ];
   for (const { of, session, claim, expected } of cases) {
     it(`after a session expiry uses ${of}, measured from the expiry`, () => {
-      const b = bench();
+      const b = machine();
       b.open("dead", { ttlMs: 6_000, ...(session === undefined ? {} : { lockDelayMs: session }) });
       b.acquire("dead", "c", claim === undefined ? {} : { lockDelayMs: claim });
       b.acquire("t", "d", { waitMs: 60_000 });
@@ -393,7 +393,7 @@ describe("lock-delay", () => {
   }
 
   it("starts at the session's deadline, not at the time of the entry that detected the expiry", () => {
-    const b = bench();
+    const b = machine();
     b.open("dead", { ttlMs: 6_000, lockDelayMs: 1_000 });
     b.acquire("dead", "c");
     b.advance(6_900);
@@ -405,7 +405,7 @@ describe("lock-delay", () => {
   });
 
   it("does not apply after a clean release or a waiter's expiry", () => {
-    const b = bench();
+    const b = machine();
     b.open("dead", { ttlMs: 6_000 });
     b.acquire("s", "c");
     b.acquire("dead", "w", { waitMs: 60_000 });
@@ -416,7 +416,7 @@ describe("lock-delay", () => {
   });
 
   it("expires automatically, after which the idle lock is removed", () => {
-    const b = bench();
+    const b = machine();
     b.open("dead", { ttlMs: 6_000, lockDelayMs: 1_000 });
     b.acquire("dead", "c");
     b.advance(6_000);
@@ -429,7 +429,7 @@ describe("lock-delay", () => {
 
 describe("a cancel proposed by the leader", () => {
   it("ends a waiting claim but not a held one", () => {
-    const b = bench();
+    const b = machine();
     b.acquire("s", "c");
     b.acquire("t", "d", { waitMs: 1_000 });
     b.cancel("c");
@@ -440,7 +440,7 @@ describe("a cancel proposed by the leader", () => {
   });
 
   it("with a fencing token cleanly releases exactly that grant", () => {
-    const b = bench();
+    const b = machine();
     b.acquire("s", "c");
     b.acquire("t", "d", { waitMs: 1_000 });
     b.cancel("c", firstFence);
@@ -453,7 +453,7 @@ describe("a cancel proposed by the leader", () => {
 
 describe("an acquire", () => {
   it("fails with a quota error when the lock's queue has reached the waitersPerName limit", () => {
-    const b = bench({ waitersPerName: 1 });
+    const b = machine({ waitersPerName: 1 });
     b.acquire("s", "c");
     b.acquire("t", "d", { waitMs: 1_000 });
 
@@ -466,7 +466,7 @@ describe("an acquire", () => {
   });
 
   it("fails with a quota error at the cluster or session claim limit, and unacknowledged lost holds count toward the session's limit", () => {
-    const b = bench({ claimsPerSession: 2, claims: 3 });
+    const b = machine({ claimsPerSession: 2, claims: 3 });
     b.acquire("s", "1", { lock: "1" });
     b.acquire("s", "2", { lock: "2" });
     expect(b.acquire("s", "3", { lock: "3" })).toMatchObject({ kind: "quota", limit: "claimsPerSession" });

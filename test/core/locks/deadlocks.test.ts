@@ -4,23 +4,23 @@ import { expect, it } from "vitest";
 import type { ResourceRequest } from "../../../src/core/locks/commands.ts";
 import { ownerOf } from "../../../src/core/locks/owners.ts";
 import { check } from "../../support/prop.ts";
-import { type AcquireOptions, Bench } from "./bench.ts";
+import { type AcquireOptions, TestMachine } from "./test-machine.ts";
 
 const waits = { waitMs: 60_000 } as const;
 
-function bench(): Bench {
-  const b = new Bench();
+function machine(): TestMachine {
+  const b = new TestMachine();
   b.raiseVersion();
   for (const id of ["s", "t", "u"]) b.open(id, { ttlMs: 60_000 });
   return b;
 }
 
-function rejectionOf(b: Bench, claim: string) {
+function rejectionOf(b: TestMachine, claim: string) {
   return b.state.claims.get(claim)?.end?.rejection;
 }
 
 it("a deadlock rejection lists the wait-for cycle in order, ending with the caller's own hold", () => {
-  const b = bench();
+  const b = machine();
   b.acquire("s", "a", { lock: "a", owner: "x" });
   b.acquire("t", "b", { lock: "b", owner: "x" });
   b.acquire("u", "c", { lock: "c", owner: "x" });
@@ -47,7 +47,7 @@ it("a deadlock rejection lists the wait-for cycle in order, ending with the call
 });
 
 it("deadlock detection ignores claims without an owner, because only owners are blocked while waiting", () => {
-  const b = bench();
+  const b = machine();
   b.acquire("s", "a", { lock: "a" });
   b.acquire("t", "b", { lock: "b", owner: "x" });
   b.acquire("s", "a then b", { ...waits, lock: "b" });
@@ -57,7 +57,7 @@ it("deadlock detection ignores claims without an owner, because only owners are 
 });
 
 it("upgrading a shared lock that two owners hold is rejected as a deadlock", () => {
-  const b = bench();
+  const b = machine();
   for (const id of ["s", "t"]) b.acquire(id, `${id} reads`, { lock: "a", mode: "shared", owner: "x" });
   b.acquire("s", "s writes", { ...waits, lock: "a", owner: "x" });
 
@@ -68,7 +68,7 @@ it("upgrading a shared lock that two owners hold is rejected as a deadlock", () 
 });
 
 it("waiting for a semaphore is not a deadlock if a holder of enough permits can still proceed", () => {
-  const b = bench();
+  const b = machine();
   b.semaphore("p", 2);
   for (const id of ["s", "t"]) b.acquire(id, `${id} has`, { semaphore: "p", owner: "x" });
   b.acquire("u", "a", { lock: "a", owner: "x" });
@@ -84,7 +84,7 @@ it("waiting for a semaphore is not a deadlock if a holder of enough permits can 
 });
 
 it("a claim that is rejected as a deadlock does not supersede an older waiter with the same `latest` key", () => {
-  const b = bench();
+  const b = machine();
   b.acquire("s", "a", { lock: "a", owner: "x" });
   b.acquire("t", "b", { lock: "b", owner: "x" });
   b.acquire("s", "a then b", { ...waits, lock: "b", owner: "x" });
@@ -95,7 +95,7 @@ it("a claim that is rejected as a deadlock does not supersede an older waiter wi
 });
 
 it("deadlock detection finds a cycle through a lock with 3,000 waiters, and rejects only the claim that closes the cycle", () => {
-  const b = bench();
+  const b = machine();
   b.checksEach = false;
   b.acquire("s", "a", { lock: "a", owner: "x" });
   b.acquire("t", "b", { lock: "b", owner: "x" });
@@ -107,7 +107,7 @@ it("deadlock detection finds a cycle through a lock with 3,000 waiters, and reje
 });
 
 it("deadlock detection is off until the cluster version is raised", () => {
-  const b = new Bench();
+  const b = new TestMachine();
   for (const id of ["s", "t"]) b.open(id);
   b.acquire("s", "a", { lock: "a", owner: "x" });
   b.acquire("t", "b", { lock: "b", owner: "x" });
@@ -157,20 +157,20 @@ const steps: fc.Arbitrary<readonly Step[]> = fc.array(
 );
 
 /** Replays the steps on a machine without deadlock detection, skipping the claims in `rejected`. */
-function unchecked(played: readonly Step[], rejected: ReadonlySet<number>): Bench {
-  const b = new Bench();
+function unchecked(played: readonly Step[], rejected: ReadonlySet<number>): TestMachine {
+  const b = new TestMachine();
   b.checksEach = false;
   setUp(b);
   for (const [i, step] of played.entries()) if (!rejected.has(i)) applyStep(b, step, i);
   return b;
 }
 
-function setUp(b: Bench): void {
+function setUp(b: TestMachine): void {
   for (const id of ["s", "t", "u"]) b.open(id, { ttlMs: 60_000 });
   for (const name of ["p", "q"]) b.semaphore(name, 3);
 }
 
-function applyStep(b: Bench, step: Step, i: number): void {
+function applyStep(b: TestMachine, step: Step, i: number): void {
   if (step.kind === "acquire") b.acquire(step.session, `${i}`, step.options);
   else {
     const held = [...b.state.claims.values()].filter(({ state }) => state === "held").map(({ id }) => id);
@@ -178,7 +178,7 @@ function applyStep(b: Bench, step: Step, i: number): void {
   }
 }
 
-function tryRelease(b: Bench, id: string): boolean {
+function tryRelease(b: TestMachine, id: string): boolean {
   const claim = b.state.claims.get(id);
   if (claim?.state !== "held" || (ownerOf(claim)?.waits.size ?? 0) > 0) return false;
   b.release(claim.session.id, id);
@@ -189,7 +189,7 @@ function tryRelease(b: Bench, id: string): boolean {
  * Repeatedly releases the holds of every owner that is not waiting, until nothing changes. Returns true if
  * the claim is still waiting.
  */
-function hangs(b: Bench, id: string): boolean {
+function hangs(b: TestMachine, id: string): boolean {
   for (let isDone = false; !isDone; ) {
     isDone = true;
     for (const { id: each } of b.state.claims.values()) if (tryRelease(b, each)) isDone = false;
@@ -201,7 +201,7 @@ it("a claim is rejected as a deadlock if and only if no sequence of releases cou
   let count = 0;
   check(
     fc.property(steps, (all) => {
-      const b = new Bench();
+      const b = new TestMachine();
       b.raiseVersion();
       setUp(b);
       const rejected = new Set<number>();
@@ -231,7 +231,7 @@ it("no claim waits forever, including those of named holders (I7)", () => {
   let rejected = 0;
   check(
     fc.property(steps, fc.infiniteStream(fc.nat(3)), (all, holderIndexes) => {
-      const b = new Bench();
+      const b = new TestMachine();
       b.raiseVersion();
       for (const id of holders) b.open(id, { ttlMs: 60_000 });
       for (const name of ["p", "q"]) b.semaphore(name, 3);

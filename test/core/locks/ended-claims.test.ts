@@ -6,8 +6,8 @@ import { apply } from "../../../src/core/locks/machine.ts";
 import { createLockState, tableOf } from "../../../src/core/locks/packed/state.ts";
 import type { Claim } from "../../../src/core/locks/records.ts";
 import { check } from "../../support/prop.ts";
-import { Bench } from "./bench.ts";
 import { history, play } from "./histories.ts";
+import { TestMachine } from "./test-machine.ts";
 
 /** Includes the revisions, because a forgotten ID may be reused, even by the entry that forgot it. */
 function keyOf({ id, enqueuedRevision, revision }: Claim): string {
@@ -22,10 +22,10 @@ describe("an ended claim", () => {
   it("reads back unchanged for as long as it is remembered", () => {
     check(
       fc.property(history, (steps) => {
-        const { bench } = play(steps, { rememberedClaimsPerSession: 3, rememberedClaims: 5 });
+        const { machine } = play(steps, { rememberedClaimsPerSession: 3, rememberedClaims: 5 });
         const state = createLockState();
         const ended = new Map<string, Claim>();
-        for (const entry of bench.log) {
+        for (const entry of machine.log) {
           for (const { claim } of apply(state, entry).changes)
             if (claim.state === "ended") ended.set(keyOf(claim), claim);
           const remembered = new Set(state.remembered.ids());
@@ -43,7 +43,7 @@ describe("an ended claim", () => {
   });
 
   it("fails the invariant check if its session is unknown", () => {
-    const b = new Bench();
+    const b = new TestMachine();
     b.open("s");
     b.acquire("s", "c");
     b.release("s", "c");
@@ -53,7 +53,7 @@ describe("an ended claim", () => {
   });
 
   it("keeps its own request parameters, regardless of other claims in the session", () => {
-    const b = new Bench();
+    const b = new TestMachine();
     b.open("s");
     const metadata = [
       [["host", "a"]],

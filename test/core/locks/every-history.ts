@@ -70,7 +70,7 @@ function release(session: string, whose = session): Command {
     const { id } = claim;
     pair.do(
       `release ${session} ${id}`,
-      () => pair.bench.release(session, id),
+      () => pair.machine.release(session, id),
       () => pair.model.release(session, id),
     );
     return true;
@@ -83,7 +83,7 @@ function keepAlive(session: string): Command {
     const seen = pair.model.sessions.find(({ id }) => id === session)?.lastRenewal ?? 0;
     pair.do(
       `keep ${session}`,
-      () => pair.bench.keepAlive(session, seen),
+      () => pair.machine.keepAlive(session, seen),
       () => pair.model.keep(session, seen),
     );
     return true;
@@ -95,7 +95,7 @@ function end(session: string, how: "closed" | "killed"): Command {
     if (pair.model.sessions.some(({ id, end: ended }) => id === session && ended !== undefined)) return false;
     pair.do(
       `${how} ${session}`,
-      () => (how === "closed" ? pair.bench.close(session) : pair.bench.kill(session)),
+      () => (how === "closed" ? pair.machine.close(session) : pair.machine.kill(session)),
       () => pair.model.endSession(session, how),
     );
     return true;
@@ -108,7 +108,7 @@ const revoke: Command = (pair) => {
   if (hold === undefined) return false;
   pair.do(
     `revoke ${hold.id}`,
-    () => pair.bench.revoke(hold.id, 500),
+    () => pair.machine.revoke(hold.id, 500),
     () => pair.model.revoke(hold.id, 500, false),
   );
   return true;
@@ -116,10 +116,10 @@ const revoke: Command = (pair) => {
 
 function advance(ms: number): Command {
   return (pair) => {
-    pair.bench.time += ms;
+    pair.machine.time += ms;
     pair.do(
       `${ms} ms pass`,
-      () => pair.bench.do({ kind: "advance-time" }),
+      () => pair.machine.do({ kind: "advance-time" }),
       () => "done",
     );
     return true;
@@ -170,7 +170,7 @@ function playOne(history: readonly Command[]): boolean {
   for (const id of sessions)
     pair.do(
       `open ${id}`,
-      () => pair.bench.open(id, { ttlMs }),
+      () => pair.machine.open(id, { ttlMs }),
       () => pair.model.open(id, ttlMs, undefined),
     );
   return history.every((command, turn) => command(pair, turn));

@@ -7,16 +7,16 @@ import { imageOf } from "../../../src/core/locks/snapshot/image.ts";
 import { ImageReader } from "../../../src/core/locks/snapshot/image-reader.ts";
 import { scaled } from "../../support/scale.ts";
 import { testSeeds } from "../../support/seed.ts";
-import { Bench } from "./bench.ts";
 import { RandomLog } from "./random-logs.ts";
+import { TestMachine } from "./test-machine.ts";
 
 it("forgets exactly the oldest numbered claims without a barrier, and grants none of them again", () => {
   let total = 0;
   for (const seed of testSeeds(scaled(400, 20))) {
     const log = new RandomLog(createPrng(seed, "forget"), newestVersion);
-    const { bench } = log;
-    const { state } = bench;
-    bench.do({
+    const { machine } = log;
+    const { state } = machine;
+    machine.do({
       kind: "set-settings",
       changes: [
         ["rememberedClaims", 1_000],
@@ -27,9 +27,9 @@ it("forgets exactly the oldest numbered claims without a barrier, and grants non
     for (let round = 0; round < 8; round++) {
       for (let i = 0; i < 30; i++) log.step();
       // Handles all due deadlines, which would otherwise end more claims in the same entry.
-      bench.advance(0);
-      bench.startTerm();
-      const before = Array.from(state.remembered.ids(), (id) => bench.claim(id));
+      machine.advance(0);
+      machine.startTerm();
+      const before = Array.from(state.remembered.ids(), (id) => machine.claim(id));
       const forgotten = before
         .filter(
           ({ id, session, grant }) =>
@@ -37,24 +37,24 @@ it("forgets exactly the oldest numbered claims without a barrier, and grants non
         )
         .slice(0, round);
 
-      bench.do({ kind: "forget-claims", count: round });
+      machine.do({ kind: "forget-claims", count: round });
 
       const kept = before.filter((claim) => !forgotten.includes(claim));
       expect([...state.remembered.ids()], `seed ${seed}`).toEqual(kept.map(({ id }) => id));
       for (const { id, session } of forgotten)
-        expect(bench.acquire(session.id, id).kind, `seed ${seed}`).toMatch(/claim-conflict|session-ended/);
+        expect(machine.acquire(session.id, id).kind, `seed ${seed}`).toMatch(/claim-conflict|session-ended/);
       total += forgotten.length;
     }
 
-    bench.do({ kind: "set-settings", changes: [["rememberedClaims", 0]] });
-    bench.do({ kind: "forget-claims", count: 0 });
+    machine.do({ kind: "set-settings", changes: [["rememberedClaims", 0]] });
+    machine.do({ kind: "forget-claims", count: 0 });
     expect(state.remembered, `seed ${seed}`).toMatchObject({ bytes: 0, numberedBytes: 0, numberedSize: 0 });
   }
   expect(total).toBeGreaterThan(0);
 });
 
 it("a repeated kill still ends the hand-backs of a session whose waiter was forgotten", () => {
-  const b = new Bench();
+  const b = new TestMachine();
   b.raiseVersion();
   b.open("other");
   b.acquire("other", "c", { lock: "busy" });
@@ -70,7 +70,7 @@ it("a repeated kill still ends the hand-backs of a session whose waiter was forg
 });
 
 it.each(["acknowledges", "closes"])("a token is charged for an unseen end until its session %s", (how) => {
-  const b = new Bench();
+  const b = new TestMachine();
   b.raiseVersion();
   const realm = b.token("ci");
   b.open("s", { realm });
@@ -91,7 +91,7 @@ it.each(["acknowledges", "closes"])("a token is charged for an unseen end until 
 });
 
 it("no memory stays charged once all sessions, claims and lock-delays have ended", () => {
-  const b = new Bench();
+  const b = new TestMachine();
   b.raiseVersion();
   const realm = b.token("ci");
   b.open("s", { realm, metadata: [["a", "b"]] });

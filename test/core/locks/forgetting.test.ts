@@ -3,14 +3,14 @@
  * (`ended`), §3 and §10.
  */
 import { describe, expect, it } from "vitest";
-import { Bench } from "./bench.ts";
+import { TestMachine } from "./test-machine.ts";
 
 /**
  * Session `s` held `c` until its max-hold elapsed, and has not acknowledged the loss. Many newer claims have
  * ended since.
  */
-function lostAndOld(): Bench {
-  const b = new Bench({ rememberedClaimsPerSession: 4, rememberedClaims: 10 });
+function lostAndOld(): TestMachine {
+  const b = new TestMachine({ rememberedClaimsPerSession: 4, rememberedClaims: 10 });
   for (const id of ["s", "t"]) b.open(id, { ttlMs: 60_000 });
   b.acquire("s", "c", { maxHoldMs: 100, lockDelayMs: 0 });
   b.advance(200);
@@ -58,7 +58,7 @@ describe("a lost hold that its session has not acknowledged", () => {
 });
 
 it("barriers left by ended holds count toward the claim limit, so they cannot grow without bound", () => {
-  const b = new Bench({ claims: 20, claimsPerSession: 20, tombstones: 1, rememberedClaims: 20 });
+  const b = new TestMachine({ claims: 20, claimsPerSession: 20, tombstones: 1, rememberedClaims: 20 });
   let rejected = 0;
   for (let round = 0; round < 10; round++) {
     const id = `session-${round}`;
@@ -82,7 +82,7 @@ it("barriers left by ended holds count toward the claim limit, so they cannot gr
 
 describe("availableAt in a rejected semaphore acquire", () => {
   it("is the time when enough permits leave lock-delay, regardless of the order in which the holds ended", () => {
-    const b = new Bench();
+    const b = new TestMachine();
     b.semaphore("p", 3);
     b.open("s", { ttlMs: 60_000 });
     b.open("t", { ttlMs: 600_000 });
@@ -116,7 +116,7 @@ describe("availableAt in a rejected semaphore acquire", () => {
 
 describe("a permanently rejected acquire", () => {
   it("returns already-waiting on retry while the owner's other claim is waiting, and claim-ended afterwards", () => {
-    const b = new Bench();
+    const b = new TestMachine();
     for (const id of ["s", "t"]) b.open(id);
     b.acquire("t", "theirs");
     b.acquire("s", "waits", { owner: "me", waitMs: 5_000 });
@@ -138,7 +138,7 @@ describe("a permanently rejected acquire", () => {
   });
 
   it("is not granted on retry after kind-mismatch, even if the name has become free", () => {
-    const b = new Bench();
+    const b = new TestMachine();
     for (const id of ["s", "t"]) b.open(id);
     b.acquire("t", "theirs", { lock: "x" });
     const options = { semaphore: "x", permits: 1, capacity: 3 } as const;
@@ -151,7 +151,7 @@ describe("a permanently rejected acquire", () => {
   });
 
   it("is not granted on retry after exceeds-capacity, capacity-conflict or semaphore-unknown", () => {
-    const b = new Bench();
+    const b = new TestMachine();
     b.open("s");
     b.acquire("s", "first", { semaphore: "x", permits: 1, capacity: 2 });
     const requests = {

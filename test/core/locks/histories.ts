@@ -12,7 +12,7 @@ import {
   revokeVersion,
   severalVersion,
 } from "../../../src/core/locks/versions.ts";
-import { type AcquireOptions, Bench } from "./bench.ts";
+import { type AcquireOptions, TestMachine } from "./test-machine.ts";
 
 export type Step =
   /**
@@ -140,22 +140,22 @@ const step: fc.Arbitrary<Step> = fc.oneof(
 export function play(
   steps: readonly Step[],
   settings: Partial<Settings>,
-): { readonly bench: Bench; readonly outcomes: readonly string[] } {
-  const bench = new Bench(settings);
-  bench.semaphore("p", 3);
+): { readonly machine: TestMachine; readonly outcomes: readonly string[] } {
+  const machine = new TestMachine(settings);
+  machine.semaphore("p", 3);
   const outcomes: string[] = [];
   let fresh = 0;
   const realms: string[] = [];
   if (steps[0]?.kind === "raise") {
-    bench.raiseVersion();
-    realms.push(bench.token("few", { sessionsMax: 1, claimsMax: 2 }), bench.token("many"));
+    machine.raiseVersion();
+    realms.push(machine.token("few", { sessionsMax: 1, claimsMax: 2 }), machine.token("many"));
   }
   // The last session belongs to a named holder, so it can be reopened repeatedly.
   const idOf = (i: number): string => (i === 4 && realms.length > 0 ? `as.${"0".repeat(40)}` : `s${i}`);
   // The fourth and fifth sessions belong to tokens that already have a session. The fifth exists only if a
   // step opens it.
   const open = (i: number): Outcome =>
-    bench.open(idOf(i), { ttlMs: 6_000, lockDelayMs: (i % 2) * 700, realm: realms[i % 3] });
+    machine.open(idOf(i), { ttlMs: 6_000, lockDelayMs: (i % 2) * 700, realm: realms[i % 3] });
   for (let i = 0; i < 4; i++) open(i);
   for (const s of steps) {
     switch (s.kind) {
@@ -165,94 +165,95 @@ export function play(
         // Finish the sweep before advancing time, as the leader does. Otherwise a lagging sweep could time
         // out a waiter or delay a grant. Those timings legitimately differ between budgets (see
         // `budget.test.ts`).
-        finishSweep(bench);
-        bench.time += s.ms;
-        if (s.logged) bench.do({ kind: "advance-time" });
+        finishSweep(machine);
+        machine.time += s.ms;
+        if (s.logged) machine.do({ kind: "advance-time" });
         break;
       case "term":
-        bench.startTerm();
+        machine.startTerm();
         break;
       case "open":
         outcomes.push(open(s.session).kind);
         break;
       case "keep":
-        outcomes.push(...renewals(bench.keepAlive(idOf(s.session))));
+        outcomes.push(...renewals(machine.keepAlive(idOf(s.session))));
         break;
       case "seen": {
         // Acknowledges the previous renewal response. Holds that ended after that response remain
         // unacknowledged, so they are still reported.
-        const seen = bench.state.sessions.get(idOf(s.session))?.lastRenewal ?? 0;
-        outcomes.push(...renewals(bench.keepAlive(idOf(s.session), seen)));
+        const seen = machine.state.sessions.get(idOf(s.session))?.lastRenewal ?? 0;
+        outcomes.push(...renewals(machine.keepAlive(idOf(s.session), seen)));
         break;
       }
       case "kill":
       case "kill gone":
-        if (!bench.isKnown(idOf(s.session))) break;
-        outcomes.push(bench.kill(idOf(s.session), s.kind === "kill gone").kind);
+        if (!machine.isKnown(idOf(s.session))) break;
+        outcomes.push(machine.kill(idOf(s.session), s.kind === "kill gone").kind);
         break;
       case "resize":
-        outcomes.push(bench.semaphore("p", s.capacity).kind);
+        outcomes.push(machine.semaphore("p", s.capacity).kind);
         break;
       case "close":
-        outcomes.push(bench.close(idOf(s.session)).kind);
+        outcomes.push(machine.close(idOf(s.session)).kind);
         break;
       case "acquire": {
         const id = `c${s.claim === 0 ? ++fresh : s.claim}`;
-        const isNewest = bench.state.version >= severalVersion;
-        const outcome = bench.acquire(
+        const isNewest = machine.state.version >= severalVersion;
+        const outcome = machine.acquire(
           idOf(s.session),
           id,
           isNewest ? multiResourceOptionsOf(s) : optionsOf(s),
         );
         outcomes.push(
           outcome.kind === "claim"
-            ? `claim ${bench.stateOf(id)} ${formatRejection(outcome.claim)}`
+            ? `claim ${machine.stateOf(id)} ${formatRejection(outcome.claim)}`
             : outcome.kind,
         );
         break;
       }
       case "release":
-        outcomes.push(formatRelease(bench.release(idOf(s.session), `c${s.claim}`)));
+        outcomes.push(formatRelease(machine.release(idOf(s.session), `c${s.claim}`)));
         break;
       case "revoke":
-        if (bench.state.version >= revokeVersion)
-          outcomes.push(bench.revoke(`c${s.claim}`, s.inMs, s.isGone).kind);
+        if (machine.state.version >= revokeVersion)
+          outcomes.push(machine.revoke(`c${s.claim}`, s.inMs, s.isGone).kind);
         break;
       case "vouch":
         // Whether the claim has a fencing token yet must not depend on the sweep budget.
-        finishSweep(bench);
-        if (bench.state.version >= revokeByFenceVersion) outcomes.push(bench.endHandBack(`c${s.claim}`).kind);
+        finishSweep(machine);
+        if (machine.state.version >= revokeByFenceVersion)
+          outcomes.push(machine.endHandBack(`c${s.claim}`).kind);
         break;
       case "note": {
-        const by = bench.state.claims.get(`c${s.claim}`)?.session.id ?? idOf(0);
-        const how = bench.state.version >= onceVersion && s.text !== "" ? s.how : undefined;
-        if (how === "reserve") outcomes.push(bench.reserve(by, `c${s.claim}`, s.text).kind);
-        else if (bench.state.version >= notesVersion)
-          outcomes.push(bench.note(by, `c${s.claim}`, s.text, how === "key" ? { isKey: true } : {}).kind);
+        const by = machine.state.claims.get(`c${s.claim}`)?.session.id ?? idOf(0);
+        const how = machine.state.version >= onceVersion && s.text !== "" ? s.how : undefined;
+        if (how === "reserve") outcomes.push(machine.reserve(by, `c${s.claim}`, s.text).kind);
+        else if (machine.state.version >= notesVersion)
+          outcomes.push(machine.note(by, `c${s.claim}`, s.text, how === "key" ? { isKey: true } : {}).kind);
         break;
       }
       case "cancel": {
         // The grant must already be applied, because a caller learns the fencing token only by seeing the
         // grant.
-        if (s.isFenced) finishSweep(bench);
-        const fence = bench.state.claims.get(`c${s.claim}`)?.grant?.fence;
-        outcomes.push(bench.cancel(`c${s.claim}`, s.isFenced ? fence : undefined).kind);
+        if (s.isFenced) finishSweep(machine);
+        const fence = machine.state.claims.get(`c${s.claim}`)?.grant?.fence;
+        outcomes.push(machine.cancel(`c${s.claim}`, s.isFenced ? fence : undefined).kind);
         break;
       }
     }
   }
   // Finish the sweep. After that, each claim's outcome must be the same regardless of the budget.
-  bench.do({ kind: "advance-time" });
-  finishSweep(bench);
-  const ends = [...bench.state.claims.values()].flatMap(({ id, end }) =>
+  machine.do({ kind: "advance-time" });
+  finishSweep(machine);
+  const ends = [...machine.state.claims.values()].flatMap(({ id, end }) =>
     end ? [`${id} ${end.reason} at ${end.at}`] : [],
   );
-  return { bench, outcomes: [...outcomes, ...ends.sort()] };
+  return { machine, outcomes: [...outcomes, ...ends.sort()] };
 }
 
 /** Applies `advance-time` entries, without advancing cluster time, until nothing is due. */
-function finishSweep(bench: Bench): void {
-  while (bench.state.deadlines.isBehind(bench.state.now)) bench.do({ kind: "advance-time" });
+function finishSweep(machine: TestMachine): void {
+  while (machine.state.deadlines.isBehind(machine.state.now)) machine.do({ kind: "advance-time" });
 }
 
 /**
@@ -328,7 +329,7 @@ export const history: fc.Arbitrary<readonly Step[]> = fc
  * Returns a state that contains every kind of record: holders, waiters, ended holds, barriers and tombstones.
  */
 export function busy(): MachineState {
-  const { bench } = play(
+  const { machine } = play(
     [
       ...Array.from({ length: 12 }, (_, i) => ({
         kind: "acquire" as const,
@@ -352,5 +353,5 @@ export function busy(): MachineState {
     ],
     {},
   );
-  return bench.state;
+  return machine.state;
 }

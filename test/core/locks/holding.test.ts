@@ -3,18 +3,18 @@
  */
 import { describe, expect, it } from "vitest";
 import { stateHash } from "../../../src/core/locks/snapshot/hash.ts";
-import { Bench } from "./bench.ts";
+import { TestMachine } from "./test-machine.ts";
 
 const wait = { waitMs: 60_000 } as const;
 
-function bench(settings: ConstructorParameters<typeof Bench>[0] = {}): Bench {
-  const b = new Bench(settings);
+function machine(settings: ConstructorParameters<typeof TestMachine>[0] = {}): TestMachine {
+  const b = new TestMachine(settings);
   for (const id of ["s", "t", "u"]) b.open(id, { ttlMs: 20_000, lockDelayMs: 1_000 });
   return b;
 }
 
 /** Renews the session and returns the ended holds that the response reports. */
-function reportedEnds(b: Bench, session: string, seen = 0): unknown {
+function reportedEnds(b: TestMachine, session: string, seen = 0): unknown {
   const outcome = b.keepAlive(session, seen);
   return outcome.kind === "keep-alive" && outcome.items[0]?.kind === "renewed"
     ? outcome.items[0].unseenEnds.map(({ id, end }) => [id, end?.reason])
@@ -23,7 +23,7 @@ function reportedEnds(b: Bench, session: string, seen = 0): unknown {
 
 describe("min-hold", () => {
   it("keeps the lock unavailable to all sessions for minHoldMs after the grant, even after an early release", () => {
-    const b = bench();
+    const b = machine();
     b.acquire("s", "c", { minHoldMs: 60_000 });
     b.release("s", "c");
 
@@ -46,7 +46,7 @@ describe("min-hold", () => {
   });
 
   it("has no effect if the lock was held for longer, and does not shorten a longer lock-delay", () => {
-    const b = bench();
+    const b = machine();
     b.acquire("s", "c", { minHoldMs: 3_000 });
     b.advance(3_000);
     b.release("s", "c");
@@ -65,7 +65,7 @@ describe("min-hold", () => {
   });
 
   it("applies even if the session closes immediately, so a very short job runs only once", () => {
-    const b = bench();
+    const b = machine();
     b.acquire("s", "c", { minHoldMs: 10_000 });
     b.do({ kind: "close-session", sessionId: "s" });
     b.advance(9_999);
@@ -78,7 +78,7 @@ describe("min-hold", () => {
 
 describe("max-hold", () => {
   it("ends the hold on time, regardless of renewals", () => {
-    const b = bench();
+    const b = machine();
     b.acquire("s", "c", { maxHoldMs: 3_000 });
     b.advance(2_999);
     b.keepAlive("s");
@@ -90,7 +90,7 @@ describe("max-hold", () => {
   });
 
   it("is measured from the grant, not from when the claim started waiting", () => {
-    const b = bench();
+    const b = machine();
     b.acquire("s", "c");
     b.acquire("t", "d", { ...wait, maxHoldMs: 3_000 });
     b.advance(5_000);
@@ -103,7 +103,7 @@ describe("max-hold", () => {
   });
 
   it("leaves no barrier if the hold is released in time", () => {
-    const b = bench();
+    const b = machine();
     b.acquire("s", "c", { maxHoldMs: 3_000 });
     b.release("s", "c");
 
@@ -113,7 +113,7 @@ describe("max-hold", () => {
   });
 
   it("is reported as the reason for the loss when the hold is released too late", () => {
-    const b = bench();
+    const b = machine();
     b.acquire("s", "c", { maxHoldMs: 3_000 });
     b.time += 3_000;
 
@@ -122,7 +122,7 @@ describe("max-hold", () => {
   });
 
   it("expiries are reported in every keepalive until acknowledged, even if the expiry sweep is behind", () => {
-    const b = bench({ sweepBudget: 1 });
+    const b = machine({ sweepBudget: 1 });
     for (let i = 0; i < 5; i++) b.acquire("s", `c${i}`, { lock: `l${i}`, maxHoldMs: 3_000 });
     b.time += 3_000;
 
@@ -134,7 +134,7 @@ describe("max-hold", () => {
   });
 
   it("expiries count toward the session's claim limit until acknowledged", () => {
-    const b = bench({ claimsPerSession: 2 });
+    const b = machine({ claimsPerSession: 2 });
     b.acquire("s", "c1", { lock: "l1", maxHoldMs: 1_000 });
     b.acquire("s", "c2", { lock: "l2", maxHoldMs: 1_000 });
     b.advance(1_000);
@@ -146,7 +146,7 @@ describe("max-hold", () => {
   });
 
   it("is the end reason only if it elapses before the session expires, even within one entry", () => {
-    const b = bench();
+    const b = machine();
     b.open("dead", { ttlMs: 6_000, lockDelayMs: 0 });
     b.acquire("dead", "first", { lock: "l1", maxHoldMs: 5_000 });
     b.acquire("dead", "later", { lock: "l2", maxHoldMs: 7_000 });
@@ -161,8 +161,8 @@ describe("max-hold", () => {
 });
 
 describe("hand-back", () => {
-  function afterMaxHold(): Bench {
-    const b = bench();
+  function afterMaxHold(): TestMachine {
+    const b = machine();
     b.acquire("s", "c", { maxHoldMs: 3_000 });
     b.acquire("t", "d", wait);
     b.advance(3_000);
@@ -214,7 +214,7 @@ describe("hand-back", () => {
   });
 
   it("is not ended by a keepalive whose `seen` revision predates the loss", () => {
-    const b = bench();
+    const b = machine();
     b.keepAlive("s");
     const before = b.state.revision;
     b.acquire("s", "c", { maxHoldMs: 3_000 });
@@ -226,7 +226,7 @@ describe("hand-back", () => {
   });
 
   it("on a semaphore blocks only the lost permits", () => {
-    const b = bench();
+    const b = machine();
     b.semaphore("p", 3);
     b.acquire("s", "c", { semaphore: "p", permits: 2, maxHoldMs: 3_000 });
     b.advance(3_000);
@@ -237,7 +237,7 @@ describe("hand-back", () => {
   });
 
   it("on a shared lock admits shared claims but blocks exclusive ones", () => {
-    const b = bench();
+    const b = machine();
     b.acquire("s", "c", { mode: "shared", maxHoldMs: 3_000 });
     b.advance(3_000);
 
@@ -261,7 +261,7 @@ describe("hand-back", () => {
 
 describe("killing a session", () => {
   it("ends it permanently, and later requests report the kill and its reason", () => {
-    const b = bench();
+    const b = machine();
     b.acquire("s", "c");
 
     expect(b.kill("s")).toMatchObject({ kind: "session-killed" });
@@ -273,7 +273,7 @@ describe("killing a session", () => {
   });
 
   it("blocks the session's locks until the lease expires, because the holder may be unaware of the kill", () => {
-    const b = bench();
+    const b = machine();
     b.acquire("s", "c");
     b.acquire("t", "d", wait);
     b.kill("s");
@@ -286,7 +286,7 @@ describe("killing a session", () => {
   });
 
   it("removes its waiters from their queues immediately", () => {
-    const b = bench();
+    const b = machine();
     b.acquire("s", "c", { mode: "shared" });
     b.acquire("t", "w", wait);
     b.acquire("u", "r", { mode: "shared", ...wait });
@@ -296,7 +296,7 @@ describe("killing a session", () => {
   });
 
   it("is idempotent, and reports an unknown session or one that ended for another reason", () => {
-    const b = bench();
+    const b = machine();
     b.kill("s");
     b.close("t");
 
@@ -308,7 +308,7 @@ describe("killing a session", () => {
   });
 
   it("with holderIsGone skips the hand-back but keeps the lock-delay, even after an earlier kill", () => {
-    const b = bench();
+    const b = machine();
     b.acquire("s", "c", { lockDelayMs: 2_000 });
     b.acquire("s", "other", { lock: "b", lockDelayMs: 0 });
     b.acquire("t", "d", wait);
@@ -324,7 +324,7 @@ describe("killing a session", () => {
   });
 
   it("with holderIsGone frees its locks immediately, but fails with session-unknown once the session's record is evicted", () => {
-    const b = bench({ rememberedClaims: 1 });
+    const b = machine({ rememberedClaims: 1 });
     for (const lock of ["a", "b", "c"]) b.acquire("s", `of-${lock}`, { lock, lockDelayMs: 0 });
     b.kill("s", true);
     expect(["a", "b", "c"].flatMap((lock) => b.barriers(lock))).toEqual([]);
@@ -337,7 +337,7 @@ describe("killing a session", () => {
   });
 
   it("with holderIsGone does not add more deadlines when the kill is repeated", () => {
-    const b = bench();
+    const b = machine();
     b.acquire("s", "c", { lockDelayMs: 60_000 });
     b.kill("s", true);
     const marks = b.state.deadlines.size;
@@ -348,7 +348,7 @@ describe("killing a session", () => {
   });
 
   it("with holderIsGone ends a hand-back caused by an earlier max-hold expiry", () => {
-    const b = bench();
+    const b = machine();
     b.acquire("s", "c", { maxHoldMs: 100, lockDelayMs: 0 });
     b.acquire("t", "d", wait);
     b.advance(100);
@@ -360,7 +360,7 @@ describe("killing a session", () => {
   });
 
   it("past its deadline counts as an expiry, with lock-delay and no hand-back", () => {
-    const b = bench({ sweepBudget: 1 });
+    const b = machine({ sweepBudget: 1 });
     b.acquire("s", "c");
     b.time += 20_000;
 
@@ -371,7 +371,7 @@ describe("killing a session", () => {
 
 describe("an owner", () => {
   it("gets already-held instead of waiting for its own lock", () => {
-    const b = bench();
+    const b = machine();
     b.acquire("s", "c", { owner: "me" });
 
     for (const mode of ["exclusive", "shared"] as const) {
@@ -384,7 +384,7 @@ describe("an owner", () => {
   });
 
   it("with a shared hold gets already-held for a shared request, but not for an exclusive one", () => {
-    const b = bench();
+    const b = machine();
     b.acquire("s", "c", { owner: "me", mode: "shared" });
 
     expect(b.acquire("s", "w", { owner: "me" })).toMatchObject({ kind: "claim", claim: { state: "ended" } });
@@ -392,7 +392,7 @@ describe("an owner", () => {
   });
 
   it("can have only one waiting claim", () => {
-    const b = bench();
+    const b = machine();
     b.acquire("t", "c");
     b.acquire("s", "d", { owner: "me", ...wait });
 
@@ -405,7 +405,7 @@ describe("an owner", () => {
   });
 
   it("is scoped to its session, and claims without an owner are independent", () => {
-    const b = bench();
+    const b = machine();
     b.acquire("s", "c", { owner: "me" });
     b.acquire("t", "d", { owner: "me", ...wait });
     b.acquire("s", "e", { owner: "other", ...wait });
@@ -415,7 +415,7 @@ describe("an owner", () => {
   });
 
   it("can request a lock again once its hold has expired", () => {
-    const b = bench({ sweepBudget: 1 });
+    const b = machine({ sweepBudget: 1 });
     b.acquire("s", "c", { owner: "me", maxHoldMs: 3_000 });
     b.time += 3_000;
 
@@ -426,7 +426,7 @@ describe("an owner", () => {
   });
 
   it("is part of the request, so reusing a claim ID with another owner is a conflict", () => {
-    const b = bench();
+    const b = machine();
     b.acquire("s", "c", { owner: "me" });
 
     expect(b.acquire("s", "c", { owner: "you" })).toEqual({ kind: "claim-conflict", forgotten: false });
@@ -434,7 +434,7 @@ describe("an owner", () => {
   });
 
   it("can hold several claims on one semaphore", () => {
-    const b = bench();
+    const b = machine();
     b.semaphore("p", 2);
     b.acquire("s", "c", { owner: "me", semaphore: "p" });
 
@@ -444,7 +444,7 @@ describe("an owner", () => {
 
 describe("cluster settings", () => {
   it("change atomically in one entry and do not affect existing holds", () => {
-    const b = bench();
+    const b = machine();
     b.acquire("s", "c");
     const before = stateHash(b.state);
 
@@ -481,7 +481,7 @@ describe("cluster settings", () => {
   });
 
   it("reject new requests when lowered below current usage, but end no sessions or claims", () => {
-    const b = bench();
+    const b = machine();
     for (let i = 0; i < 40; i++) {
       b.acquire("s", `c${i}`);
       b.release("s", `c${i}`);

@@ -15,9 +15,9 @@ import { ImageError, ImageReader } from "../../../src/core/locks/snapshot/image-
 import { jobsVersion } from "../../../src/core/locks/versions.ts";
 import { createConfiguration } from "../../../src/core/raft/configuration.ts";
 import { check } from "../../support/prop.ts";
-import { Bench } from "./bench.ts";
 import { busy, history, play } from "./histories.ts";
 import { RandomLog } from "./random-logs.ts";
+import { TestMachine } from "./test-machine.ts";
 
 /**
  * Copies records by encoding and decoding them, so that the copy shares no objects with the original state.
@@ -63,15 +63,15 @@ describe("a state image", () => {
   it("restores an identical state that gives the same outcomes for all later entries (I12)", () => {
     check(
       fc.property(history, fc.nat(), (steps, at) => {
-        const { bench } = play(steps, { sweepBudget: 1 + (at % 7), rememberedClaimsPerSession: 3 });
+        const { machine } = play(steps, { sweepBudget: 1 + (at % 7), rememberedClaimsPerSession: 3 });
         const first = createLockState();
-        const cut = at % (bench.log.length + 1);
-        for (const entry of bench.log.slice(0, cut)) apply(first, entry);
+        const cut = at % (machine.log.length + 1);
+        for (const entry of machine.log.slice(0, cut)) apply(first, entry);
 
         const second = restore(imageOf(first), first.version);
 
         expect(stateHash(second)).toBe(stateHash(first));
-        for (const entry of bench.log.slice(cut)) {
+        for (const entry of machine.log.slice(cut)) {
           const before = apply(first, entry);
           const after = apply(second, entry);
           expect(formatOutcome(after.outcome)).toBe(formatOutcome(before.outcome));
@@ -89,23 +89,23 @@ describe("a state image", () => {
   });
 
   it("has the same records whether it is taken from the original state or from a restored one", () => {
-    const { bench } = play([], {});
+    const { machine } = play([], {});
     const names = Array.from({ length: 150 }, (_, i) => `name ${i}`);
-    names.forEach((name, i) => bench.acquire(`s${i % 2}`, `first in ${name}`, { lock: name }));
-    const second = restore(copyOf(imageOf(bench.state)));
-    const { length } = bench.log;
+    names.forEach((name, i) => machine.acquire(`s${i % 2}`, `first in ${name}`, { lock: name }));
+    const second = restore(copyOf(imageOf(machine.state)));
+    const { length } = machine.log;
     // Until now, each lock has been stored inline in its holder's record. Adding a waiter to most of the
     // locks moves those locks into separate records.
     for (const name of names.slice(0, 100))
-      bench.acquire("s2", `second in ${name}`, { lock: name, waitMs: 60_000 });
+      machine.acquire("s2", `second in ${name}`, { lock: name, waitMs: 60_000 });
 
-    for (const entry of bench.log.slice(length)) apply(second, entry);
+    for (const entry of machine.log.slice(length)) apply(second, entry);
 
-    expect(copyOf(imageOf(second))).toEqual(copyOf(imageOf(bench.state)));
+    expect(copyOf(imageOf(second))).toEqual(copyOf(imageOf(machine.state)));
   });
 
   it("is identical for two states that differ only in a stale deadline", () => {
-    const b = new Bench({ sweepBudget: 1 });
+    const b = new TestMachine({ sweepBudget: 1 });
     for (const id of ["s0", "s1"]) b.open(id, { ttlMs: 100_000 });
     b.open("s2", { ttlMs: 4_000 });
     b.acquire("s0", "first");
@@ -131,20 +131,22 @@ describe("a state image", () => {
     };
     check(
       fc.property(history, (steps) => {
-        const { bench } = play(steps, { rememberedClaimsPerSession: 3 });
-        const originalShapes = shapes(bench.state);
+        const { machine } = play(steps, { rememberedClaimsPerSession: 3 });
+        const originalShapes = shapes(machine.state);
 
         expect(originalShapes.length).toBeLessThanOrEqual(2);
-        expect([...shapes(restore(copyOf(imageOf(bench.state))))].sort()).toEqual([...originalShapes].sort());
+        expect([...shapes(restore(copyOf(imageOf(machine.state))))].sort()).toEqual(
+          [...originalShapes].sort(),
+        );
       }),
     );
   });
 
   it("splits a long queue across several records and preserves its order", () => {
-    const { bench } = play([], { claimsPerSession: 10_000, waitersPerName: 10_000 });
-    for (let i = 0; i < 1_100; i++) bench.acquire("s0", `w${i}`, { lock: "long", waitMs: 60_000 });
+    const { machine } = play([], { claimsPerSession: 10_000, waitersPerName: 10_000 });
+    for (let i = 0; i < 1_100; i++) machine.acquire("s0", `w${i}`, { lock: "long", waitMs: 60_000 });
 
-    const records = copyOf(imageOf(bench.state));
+    const records = copyOf(imageOf(machine.state));
 
     const batchSizes = records.flatMap((record) => (record.kind === "queue" ? [record.claimIds.length] : []));
     expect(batchSizes).toEqual([1_000, 99]);
@@ -153,7 +155,7 @@ describe("a state image", () => {
   });
 
   it("is rejected if two uncontended holds have the same ID or the same lock", () => {
-    const b = new Bench();
+    const b = new TestMachine();
     b.open("s0", {});
     for (const i of [0, 1, 2]) b.acquire("s0", `c${i}`, { lock: `l${i}` });
     const records = copyOf(imageOf(b.state));
@@ -176,7 +178,7 @@ describe("a state image", () => {
   });
 
   it("is rejected if two live claims of a session have the same enqueue revision", () => {
-    const b = new Bench();
+    const b = new TestMachine();
     b.open("s0", {});
     for (const i of [0, 1]) b.acquire("s0", `c${i}`, { lock: `l${i}` });
     const records = copyOf(imageOf(b.state)).map((record) =>
@@ -187,7 +189,7 @@ describe("a state image", () => {
   });
 
   it("is rejected if a fencing token appears twice, however far apart the tokens are", () => {
-    const b = new Bench();
+    const b = new TestMachine();
     b.open("s0", {});
     for (const i of [0, 1, 2]) b.acquire("s0", `c${i}`, { lock: `l${i}` });
     const withFences = (fences: readonly number[]): readonly ImageRecord[] => {
@@ -210,7 +212,7 @@ describe("a state image", () => {
   });
 
   it("may contain unusual ended claims, but not ones marked as live or with a duplicate fencing token", () => {
-    const b = new Bench();
+    const b = new TestMachine();
     b.open("s0", {});
     b.acquire("s0", "held");
     b.acquire("s0", "c", { lock: "l" });
@@ -240,7 +242,7 @@ describe("a state image", () => {
   });
 
   it("is rejected if a claim's revision is below its enqueue revision or above the latest entry", () => {
-    const b = new Bench();
+    const b = new TestMachine();
     b.open("s0", {});
     b.acquire("s0", "is packed", { lock: "a" });
     b.acquire("s0", "is not packed", { lock: "b", maxHoldMs: 1_000 });
@@ -290,7 +292,7 @@ it("a restored state has the jobs, reports, standbys and acknowledged claims, an
   const seen = new Set<string>();
   for (let seed = 1; seed <= 60; seed++) {
     const log = new RandomLog(createPrng(seed, "jobs"), jobsVersion);
-    const { state, log: entries } = log.bench;
+    const { state, log: entries } = log.machine;
     for (let round = 0; round < 12; round++) {
       for (const part of ["jobs", "reports", "standbys", "acknowledged"] as const)
         if (state[part].size > 0) seen.add(part);
@@ -310,7 +312,7 @@ it("later entries do not modify an image's records, so they can be encoded after
     const log = new RandomLog(createPrng(seed, "unmodified"), newestVersion - (seed % 2));
     const images = Array.from({ length: 15 }, () => {
       for (let step = 0; step < 10; step++) log.step();
-      const records = [...imageOf(log.bench.state)];
+      const records = [...imageOf(log.machine.state)];
       return { records, json: JSON.stringify(records) };
     });
 
@@ -319,11 +321,11 @@ it("later entries do not modify an image's records, so they can be encoded after
 });
 
 it("a restored state knows that a job's attempt is a step", () => {
-  const bench = new Bench();
-  bench.raiseVersion();
-  bench.open("s");
-  bench.acquire("s", "c");
-  bench.do({
+  const machine = new TestMachine();
+  machine.raiseVersion();
+  machine.open("s");
+  machine.acquire("s", "c");
+  machine.do({
     kind: "start-job",
     sessionId: "s",
     claimId: "c",
@@ -332,8 +334,8 @@ it("a restored state knows that a job's attempt is a step", () => {
     isStep: true,
   });
 
-  const restored = restore(imageOf(bench.state), bench.state.version);
+  const restored = restore(imageOf(machine.state), machine.state.version);
 
   expect(restored.jobs.get("a")?.running?.isStep).toBe(true);
-  expect(stateHash(restored)).toBe(stateHash(bench.state));
+  expect(stateHash(restored)).toBe(stateHash(machine.state));
 });

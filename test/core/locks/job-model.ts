@@ -8,7 +8,7 @@ import type { JobReport } from "../../../src/core/locks/commands.ts";
 import type { JobRun } from "../../../src/core/locks/job-records.ts";
 import { attemptsVersion, jobsVersion } from "../../../src/core/locks/versions.ts";
 import type { Proposal } from "../../../src/server/node/contract.ts";
-import { Bench } from "./bench.ts";
+import { TestMachine } from "./test-machine.ts";
 
 /** `released` is 0.5.0 throughout. `upgrade` mixes clients, and raises the version at a random moment. */
 export type Era = "released" | "upgrade" | "current";
@@ -28,7 +28,7 @@ interface Work {
 const ttlMs = 10_000;
 
 export class JobModel {
-  readonly bench = new Bench({ lockDelayMs: 0 });
+  readonly machine = new TestMachine({ lockDelayMs: 0 });
   readonly violations = new Set<string>();
   /** What has happened, so that a test can tell that the generator reaches it. */
   readonly seen = new Set<string>();
@@ -45,7 +45,7 @@ export class JobModel {
   constructor(seed: number, era: Era) {
     this.#random = createPrng(seed);
     this.#era = era;
-    this.bench.do({ kind: "raise-version", version: era === "current" ? attemptsVersion : jobsVersion });
+    this.machine.do({ kind: "raise-version", version: era === "current" ? attemptsVersion : jobsVersion });
   }
 
   /** Plays one hold: a pipeline's, or that of a run with nested steps. */
@@ -54,8 +54,8 @@ export class JobModel {
     const id = ++this.#lastId;
     this.#hold = { sessionId: `s${id}`, claimId: `c${id}` };
     [this.#works, this.#runs, this.#sent, this.#history] = [[], [], [], undefined];
-    this.bench.open(`s${id}`, { ttlMs });
-    this.bench.acquire(`s${id}`, `c${id}`);
+    this.machine.open(`s${id}`, { ttlMs });
+    this.machine.acquire(`s${id}`, `c${id}`);
     const outer = chance(0.5) ? this.#start(false) : undefined;
     for (let i = between(0, 12); i > 0; i--) this.#act();
     if (chance(0.2)) this.#pass(false);
@@ -69,8 +69,8 @@ export class JobModel {
     const { pick, chance } = this.#random;
     const running = this.#works.filter(({ truth, isStep }) => truth === "running" && isStep);
     const step = running.length > 0 ? pick(running) : undefined;
-    if (chance(0.1)) this.bench.startTerm();
-    if (this.#era === "upgrade" && chance(0.08)) this.bench.raiseVersion();
+    if (chance(0.1)) this.machine.startTerm();
+    if (this.#era === "upgrade" && chance(0.08)) this.machine.raiseVersion();
     if (this.#sent.length > 0 && chance(0.3)) this.#do(pick(this.#sent));
     if (chance(0.1)) this.#pass(true);
     if (step === undefined || chance(0.3)) this.#start(true);
@@ -81,14 +81,14 @@ export class JobModel {
 
   #start(isStep: boolean): Work {
     const { chance, pick } = this.#random;
-    const hasId = this.bench.state.version >= attemptsVersion && (this.#era === "current" || chance(0.6));
+    const hasId = this.machine.state.version >= attemptsVersion && (this.#era === "current" || chance(0.6));
     const [id, isMonitored, key] = [++this.#lastId, chance(0.6), pick([undefined, undefined, "monday"])];
     const work: Work = { id, hasId, isMonitored, isStep, key, truth: "running", wasCutOff: false };
     this.#works.push(work);
     const fields = { ...this.#hold, isStep, jobsMax: 1, overdueAfterMs: 60_000 };
     if (!hasId && isMonitored) this.#do({ kind: "start-job", ...fields });
     if (!hasId || !(isStep || isMonitored)) return work;
-    if (isStep && isMonitored) this.bench.open(`l${id}`, { ttlMs });
+    if (isStep && isMonitored) this.machine.open(`l${id}`, { ttlMs });
     this.#send({
       kind: "start-attempt",
       ...fields,
@@ -96,7 +96,7 @@ export class JobModel {
       key,
       name: undefined,
       schedule: undefined,
-      leaseRef: this.bench.state.sessions.get(`l${id}`)?.ref,
+      leaseRef: this.machine.state.sessions.get(`l${id}`)?.ref,
       overdueAfterMs: isMonitored ? 60_000 : undefined,
     });
     return work;
@@ -136,7 +136,7 @@ export class JobModel {
       seen: 0,
     }));
     for (let i = 0; i < 4; i++) {
-      this.bench.time += ttlMs / 2;
+      this.machine.time += ttlMs / 2;
       this.#do({ kind: "keep-alive", items });
     }
     for (const work of this.#works.filter((one) => one.isMonitored && one.truth === "killed" && one.hasId))
@@ -150,11 +150,11 @@ export class JobModel {
   }
 
   #do(proposal: Proposal): void {
-    const runsNow = () => this.bench.state.jobs.get("a")?.runs ?? [];
+    const runsNow = () => this.machine.state.jobs.get("a")?.runs ?? [];
     const before = new Set(runsNow());
-    this.bench.do(proposal);
+    this.machine.do(proposal);
     this.#runs.push(...runsNow().filter((run) => !before.has(run)));
-    this.#history ??= this.bench.changes.find(({ state }) => state === "ended")?.report;
+    this.#history ??= this.machine.changes.find(({ state }) => state === "ended")?.report;
   }
 
   #runsOf({ id }: Work): readonly JobRun[] {
@@ -186,11 +186,11 @@ export class JobModel {
       monitored.every((work) => judged.includes(work) && work.truth !== "succeeded")
     )
       this.#expect(
-        this.bench.state.jobs.get("a")?.failures !== 0,
+        this.machine.state.jobs.get("a")?.failures !== 0,
         "a job is ok although none of its attempts succeeded",
       );
     this.#expect(
-      this.bench.state.attempts.size + this.bench.state.attemptLeases.size === 0,
+      this.machine.state.attempts.size + this.machine.state.attemptLeases.size === 0,
       "an attempt is left behind",
     );
   }

@@ -3,11 +3,11 @@ import { describe, expect, it } from "vitest";
 import type { JobReport } from "../../../src/core/locks/commands.ts";
 import type { Job } from "../../../src/core/locks/job-records.ts";
 import { jobStateOf } from "../../../src/core/locks/job-state.ts";
-import { type AcquireOptions, Bench } from "./bench.ts";
+import { type AcquireOptions, TestMachine } from "./test-machine.ts";
 
 const overdueAfterMs = 60_000;
 
-class Jobs extends Bench {
+class Jobs extends TestMachine {
   #claims = 0;
 
   constructor() {

@@ -16,23 +16,23 @@ import { ImageReader } from "../../../src/core/locks/snapshot/image-reader.ts";
 import { prepareRestore } from "../../../src/core/locks/snapshot/restored.ts";
 import { check } from "../../support/prop.ts";
 import { scaled } from "../../support/scale.ts";
-import { Bench } from "./bench.ts";
+import { TestMachine } from "./test-machine.ts";
 
 type KeyChangeSpec = Pick<KeyChange, "name" | "effect"> & {
   readonly value?: string;
   readonly leaseMs?: KeyChange["leaseMs"];
 };
 
-function keyChangeOf(bench: Bench, { name, effect, value, leaseMs }: KeyChangeSpec): KeyChange {
-  const seen = bench.state.resources.get(name)?.revision ?? 0;
+function keyChangeOf(machine: TestMachine, { name, effect, value, leaseMs }: KeyChangeSpec): KeyChange {
+  const seen = machine.state.resources.get(name)?.revision ?? 0;
   return { name, seen, effect, value: value === undefined ? [] : [["value", value]], leaseMs };
 }
 
-function change(bench: Bench, ...keys: readonly KeyChangeSpec[]): Outcome {
-  return bench.do({ kind: "change-keys", keys: keys.map((key) => keyChangeOf(bench, key)) });
+function change(machine: TestMachine, ...keys: readonly KeyChangeSpec[]): Outcome {
+  return machine.do({ kind: "change-keys", keys: keys.map((key) => keyChangeOf(machine, key)) });
 }
 
-function holdOf({ state }: Bench, name: string) {
+function holdOf({ state }: TestMachine, name: string) {
   return state.resources.get(name)?.holders.first();
 }
 
@@ -50,99 +50,102 @@ const taken = { effect: "new", value: "me", leaseMs: 5_000 } as const;
 
 describe("a Redis key", () => {
   it("blocks other claims until its lease expires, and then leaves no record", () => {
-    const bench = new Bench();
-    const before = bench.state.claims.size;
-    change(bench, { name: "a", ...taken });
-    bench.open("s");
-    bench.acquire("s", "c", { waitMs: 60_000 });
+    const machine = new TestMachine();
+    const before = machine.state.claims.size;
+    change(machine, { name: "a", ...taken });
+    machine.open("s");
+    machine.acquire("s", "c", { waitMs: 60_000 });
 
-    bench.advance(4_999);
-    const early = bench.state.claims.get("c")?.state;
-    bench.advance(1);
+    machine.advance(4_999);
+    const early = machine.state.claims.get("c")?.state;
+    machine.advance(1);
 
-    expect([early, bench.state.claims.get("c")?.state]).toEqual(["waiting", "held"]);
-    expect(bench.state.claims.size).toBe(before + 1);
-    expect(bench.state.remembered.size).toBe(0);
+    expect([early, machine.state.claims.get("c")?.state]).toEqual(["waiting", "held"]);
+    expect(machine.state.claims.size).toBe(before + 1);
+    expect(machine.state.remembered.size).toBe(0);
   });
 
   it("keeps its fencing token when its value or lease changes, and gets a new one when replaced", () => {
-    const bench = new Bench();
-    change(bench, { name: "a", ...taken });
-    const first = holdOf(bench, "a")?.grant?.fence ?? 0;
-    bench.advance(4_000);
-    change(bench, { name: "a", effect: "changed", value: "you", leaseMs: 3_000 });
-    bench.advance(2_999);
-    const changed = holdOf(bench, "a");
-    change(bench, { name: "a", effect: "changed", value: "you", leaseMs: undefined });
-    bench.advance(1_000_000);
-    const lasting = holdOf(bench, "a");
-    change(bench, { name: "a", effect: "new", value: "third" });
+    const machine = new TestMachine();
+    change(machine, { name: "a", ...taken });
+    const first = holdOf(machine, "a")?.grant?.fence ?? 0;
+    machine.advance(4_000);
+    change(machine, { name: "a", effect: "changed", value: "you", leaseMs: 3_000 });
+    machine.advance(2_999);
+    const changed = holdOf(machine, "a");
+    change(machine, { name: "a", effect: "changed", value: "you", leaseMs: undefined });
+    machine.advance(1_000_000);
+    const lasting = holdOf(machine, "a");
+    change(machine, { name: "a", effect: "new", value: "third" });
 
     expect(changed).toMatchObject({ grant: { fence: first }, terms: { metadata: [["value", "you"]] } });
     expect(lasting?.grant?.fence).toBe(first);
-    expect(holdOf(bench, "a")?.grant?.fence).toBeGreaterThan(first);
+    expect(holdOf(machine, "a")?.grant?.fence).toBeGreaterThan(first);
   });
 
   it("is granted to a waiting HTTP client in the same entry that deletes it", () => {
-    const bench = new Bench();
-    change(bench, { name: "a", ...taken });
-    bench.open("s");
-    bench.acquire("s", "c", { waitMs: 60_000 });
+    const machine = new TestMachine();
+    change(machine, { name: "a", ...taken });
+    machine.open("s");
+    machine.acquire("s", "c", { waitMs: 60_000 });
 
-    const outcome = change(bench, { name: "a", effect: "freed" });
+    const outcome = change(machine, { name: "a", effect: "freed" });
 
     expect(outcome).toEqual({ kind: "keys-changed" });
-    expect(bench.state.claims.get("c")?.state).toBe("held");
+    expect(machine.state.claims.get("c")?.state).toBe("held");
   });
 
   it("belongs to a session that cannot be killed and that survives a restore", () => {
-    const bench = new Bench();
-    change(bench, { name: "a", ...taken });
+    const machine = new TestMachine();
+    change(machine, { name: "a", ...taken });
 
-    const killed = bench.do({ kind: "kill-session", sessionRef: "_keys", note: "" });
-    prepareRestore(bench.state);
+    const killed = machine.do({ kind: "kill-session", sessionRef: "_keys", note: "" });
+    prepareRestore(machine.state);
 
     expect(killed).toEqual({ kind: "session-unknown" });
-    expect(holdOf(bench, "a")?.state).toBe("held");
+    expect(holdOf(machine, "a")?.state).toBe("held");
   });
 
   it("makes the leader log the cluster time often enough for the key's lease to expire", () => {
-    const bench = new Bench();
-    change(bench, { name: "a", ...taken });
+    const machine = new TestMachine();
+    change(machine, { name: "a", ...taken });
 
-    expect(timeLogIntervalMs(bench.state)).toBeLessThanOrEqual(5_000);
+    expect(timeLogIntervalMs(machine.state)).toBeLessThanOrEqual(5_000);
   });
 });
 
 describe("a change-keys command", () => {
-  const cases: readonly (readonly [string, (bench: Bench) => void])[] = [
-    ["if one of the locks that it read has changed", (bench) => void bench.acquire("s", "c", { lock: "b" })],
+  const cases: readonly (readonly [string, (machine: TestMachine) => void])[] = [
+    [
+      "if one of the locks that it read has changed",
+      (machine) => void machine.acquire("s", "c", { lock: "b" }),
+    ],
     [
       "if one of its locks has since been acquired over HTTP",
-      (bench) => void bench.acquire("s", "c", { lock: "a" }),
+      (machine) => void machine.acquire("s", "c", { lock: "a" }),
     ],
   ];
   it.each(cases)("has no effect %s", (_, interfere) => {
-    const bench = new Bench();
-    bench.open("s");
+    const machine = new TestMachine();
+    machine.open("s");
     const keys = [
-      keyChangeOf(bench, { name: "a", ...taken }),
-      keyChangeOf(bench, { name: "b", effect: "same" }),
-      keyChangeOf(bench, { name: "c", ...taken }),
+      keyChangeOf(machine, { name: "a", ...taken }),
+      keyChangeOf(machine, { name: "b", effect: "same" }),
+      keyChangeOf(machine, { name: "c", ...taken }),
     ];
-    interfere(bench);
+    interfere(machine);
 
-    expect(bench.do({ kind: "change-keys", keys })).toEqual({ kind: "keys-moved" });
-    expect(bench.state.resources.get("c")).toBeUndefined();
+    expect(machine.do({ kind: "change-keys", keys })).toEqual({ kind: "keys-moved" });
+    expect(machine.state.resources.get("c")).toBeUndefined();
   });
 
   it("has no effect if it would take a lock from the holder or bypass waiters", () => {
-    const bench = new Bench();
-    bench.open("s");
-    bench.acquire("s", "c", { lock: "http" });
-    change(bench, { name: "key", ...taken });
-    bench.acquire("s", "d", { lock: "key", waitMs: 60_000 });
-    const { fence } = bench.state;
+    const machine = new TestMachine();
+    machine.open("s");
+    machine.acquire("s", "c", { lock: "http" });
+    change(machine, { name: "key", ...taken });
+    machine.acquire("s", "d", { lock: "key", waitMs: 60_000 });
+    const { fence } = machine.state;
 
     for (const [name, effect] of [
       ["http", "freed"],
@@ -152,18 +155,18 @@ describe("a change-keys command", () => {
       ["free", "freed"],
       ["free", "changed"],
     ] as const)
-      expect(change(bench, { name, effect, value: "me" })).toEqual({ kind: "keys-moved" });
-    expect(bench.state.fence).toBe(fence);
+      expect(change(machine, { name, effect, value: "me" })).toEqual({ kind: "keys-moved" });
+    expect(machine.state.fence).toBe(fence);
   });
 
   it("has no effect if it would exceed the claim limit, not counting expired keys", () => {
-    const bench = new Bench({ claims: 2 });
-    change(bench, { name: "a", ...taken }, { name: "b", ...taken });
+    const machine = new TestMachine({ claims: 2 });
+    change(machine, { name: "a", ...taken }, { name: "b", ...taken });
 
-    const full = change(bench, { name: "c", ...taken });
-    const inPlace = change(bench, { name: "a", effect: "freed" }, { name: "c", ...taken });
-    bench.time += 5_000;
-    const later = change(bench, { name: "d", ...taken }, { name: "e", ...taken });
+    const full = change(machine, { name: "c", ...taken });
+    const inPlace = change(machine, { name: "a", effect: "freed" }, { name: "c", ...taken });
+    machine.time += 5_000;
+    const later = change(machine, { name: "d", ...taken }, { name: "e", ...taken });
 
     expect(full).toEqual({ kind: "quota", limit: "claims", max: 2 });
     expect([inPlace, later]).toEqual([{ kind: "keys-changed" }, { kind: "keys-changed" }]);
@@ -171,8 +174,8 @@ describe("a change-keys command", () => {
 });
 
 /** Returns `key`, adjusted to a change that is valid for the lock's current state. */
-function toValidChange(bench: Bench, key: KeyChangeSpec): KeyChangeSpec {
-  const { holders, queue } = bench.state.resources.get(key.name) ?? {};
+function toValidChange(machine: TestMachine, key: KeyChangeSpec): KeyChangeSpec {
+  const { holders, queue } = machine.state.resources.get(key.name) ?? {};
   const holder = holders?.first();
   if (holder === undefined)
     return { ...key, effect: queue === undefined && key.effect !== "same" ? "new" : "same" };
@@ -201,21 +204,21 @@ it("any mix of Redis keys and other claims behaves the same after a snapshot is 
   let changed = 0;
   check(
     fc.property(fc.array(step, { minLength: 5, maxLength: 40 }), (steps) => {
-      const bench = new Bench();
-      bench.open("s", { ttlMs: 1_000_000 });
+      const machine = new TestMachine();
+      machine.open("s", { ttlMs: 1_000_000 });
       steps.forEach((each, i) => {
         if ("keys" in each) {
-          if (change(bench, ...each.keys.map((key) => toValidChange(bench, key))).kind === "keys-changed")
+          if (change(machine, ...each.keys.map((key) => toValidChange(machine, key))).kind === "keys-changed")
             changed++;
         } else if ("acquire" in each)
-          bench.acquire("s", `c${i}`, { lock: each.acquire, waitMs: each.waitMs });
-        else bench.advance(each.pass);
+          machine.acquire("s", `c${i}`, { lock: each.acquire, waitMs: each.waitMs });
+        else machine.advance(each.pass);
       });
-      const copy = copyOf(bench.state);
-      expect(stateHash(copy)).toBe(stateHash(bench.state));
-      bench.advance(2_000);
-      apply(copy, bench.log.at(-1) as (typeof bench.log)[number]);
-      expect(stateHash(copy)).toBe(stateHash(bench.state));
+      const copy = copyOf(machine.state);
+      expect(stateHash(copy)).toBe(stateHash(machine.state));
+      machine.advance(2_000);
+      apply(copy, machine.log.at(-1) as (typeof machine.log)[number]);
+      expect(stateHash(copy)).toBe(stateHash(machine.state));
     }),
     2_000,
   );

@@ -3,19 +3,19 @@ import { randomUUID } from "node:crypto";
 import { expect, it } from "vitest";
 import { liveBytes, retainedBytes } from "../../../src/core/locks/memory-usage.ts";
 import { heapUsed } from "../../support/garbage.ts";
-import { type AcquireOptions, Bench } from "./bench.ts";
+import { type AcquireOptions, TestMachine } from "./test-machine.ts";
 
 const count = 30_000;
 /** A flat string, like a decoded one. */
 const unique = (length = 36) => Buffer.from(randomUUID().padEnd(length, "x")).toString();
 
-function acquire(b: Bench, options: AcquireOptions = {}): string {
+function acquire(b: TestMachine, options: AcquireOptions = {}): string {
   const id = unique();
   b.acquire("s", id, { lock: unique(), ...options });
   return id;
 }
 
-function openWithMetadata(b: Bench): string {
+function openWithMetadata(b: TestMachine): string {
   const id = unique();
   b.open(id, { metadata: [..."abcdefghijklmnopqrst"].map((key) => [key, unique()]) });
   return id;
@@ -27,7 +27,7 @@ function usedBytes(): number {
   return heapUsed() + process.memoryUsage().arrayBuffers;
 }
 
-it.each<[string, (b: Bench, i: number) => unknown]>([
+it.each<[string, (b: TestMachine, i: number) => unknown]>([
   ["idle holds", (b) => acquire(b)],
   ["holds with long names", (b) => acquire(b, { lock: unique(250) })],
   ["holds with owners", (b) => acquire(b, { owner: unique() })],
@@ -54,7 +54,11 @@ it.each<[string, (b: Bench, i: number) => unknown]>([
   ["sessions with metadata", (b) => openWithMetadata(b)],
   ["ended sessions", (b) => b.close(openWithMetadata(b))],
 ])("the memory of %s is close to its estimate", (kind, add) => {
-  const b = new Bench({ claimsPerSession: count, rememberedClaimsPerSession: count, tombstones: count });
+  const b = new TestMachine({
+    claimsPerSession: count,
+    rememberedClaimsPerSession: count,
+    tombstones: count,
+  });
   b.checksEach = false;
   b.raiseVersion();
   b.open("s");

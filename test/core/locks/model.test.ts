@@ -63,7 +63,7 @@ class Play {
 
   applyStep(s: Step): void {
     const { pair } = this;
-    const { bench, model } = pair;
+    const { machine, model } = pair;
     // Usually open a session before using it.
     const current = this.#idOf(s.session);
     const isLive = model.sessions.some(({ id, end }) => id === current && end === undefined);
@@ -71,10 +71,10 @@ class Play {
     const session = this.#idOf(s.session);
     switch (s.kind) {
       case "time":
-        bench.time += at(pauses, s.n) + (s.m % 10 === 0 ? s.n : 0);
+        machine.time += at(pauses, s.n) + (s.m % 10 === 0 ? s.n : 0);
         return pair.do(
           "time",
-          () => bench.do({ kind: "advance-time" }),
+          () => machine.do({ kind: "advance-time" }),
           () => "done",
         );
       case "term":
@@ -86,14 +86,14 @@ class Play {
         const seen = at([0, 0, known?.lastRenewal ?? 0, known?.lastRenewal ?? 0, model.revision + 5], s.n);
         return pair.do(
           `keep ${session} ${seen}`,
-          () => bench.keepAlive(session, seen),
+          () => machine.keepAlive(session, seen),
           () => model.keep(session, seen),
         );
       }
       case "close":
         return pair.do(
           `close ${session}`,
-          () => bench.close(session),
+          () => machine.close(session),
           () => model.endSession(session, "closed"),
         );
       case "kill": {
@@ -101,7 +101,7 @@ class Play {
         const isGone = s.n % 2 === 0;
         return pair.do(
           `kill ${session}${isGone ? ", gone" : ""}`,
-          () => bench.kill(session, isGone),
+          () => machine.kill(session, isGone),
           () => (isGone ? model.killGone(session) : model.endSession(session, "killed")),
         );
       }
@@ -111,14 +111,14 @@ class Play {
         const [by, id] = this.#pickClaim(s, session);
         return pair.do(
           `release ${by} ${id}`,
-          () => bench.release(by, id),
+          () => machine.release(by, id),
           () => model.release(by, id),
         );
       }
       case "shrink": {
         const [by, id] = this.#pickClaim(s, session);
         const permits = 1 + (s.m % 3);
-        const real = () => bench.shrink(by, id, permits);
+        const real = () => machine.shrink(by, id, permits);
         return pair.do(`shrink ${by} ${id} ${permits}`, real, () => model.shrink(by, id, permits));
       }
       case "note": {
@@ -139,13 +139,13 @@ class Play {
           const lock = known?.parts[0]?.name ?? "a";
           return pair.do(
             `remove note ${lock}`,
-            () => bench.removeNote(lock),
+            () => machine.removeNote(lock),
             () => model.removeNote(lock),
           );
         }
         if (how.startsWith("reserve") && text !== "") {
           const job = { text, isKey: how === "reserve-key", ...(name && { name }) };
-          const reserve = () => bench.reserve(by, id, text, job);
+          const reserve = () => machine.reserve(by, id, text, job);
           return pair.do(`reserve ${by} ${id} ${JSON.stringify(job)}`, reserve, () =>
             model.reserveNote(by, id, job),
           );
@@ -157,15 +157,15 @@ class Play {
           ...(name && { name }),
           ...(seen !== undefined && { seen }),
         };
-        const real = () => bench.note(by, id, to.text, to);
+        const real = () => machine.note(by, id, to.text, to);
         return pair.do(`note ${by} ${id} ${JSON.stringify(to)}`, real, () => model.writeNote(by, id, to));
       }
       case "cancel": {
         const [, id] = this.#pickClaim(s, session);
-        const fence = s.m % 2 === 0 ? undefined : bench.state.claims.get(id)?.grant?.fence;
+        const fence = s.m % 2 === 0 ? undefined : machine.state.claims.get(id)?.grant?.fence;
         return pair.do(
           `cancel ${id} ${fence}`,
-          () => bench.cancel(id, fence),
+          () => machine.cancel(id, fence),
           () => model.cancel(id, fence),
         );
       }
@@ -173,7 +173,7 @@ class Play {
         const [, id] = this.#pickClaim(s, session);
         const inMs = at([0, 500, 3_000], s.m);
         const isGone = s.n % 3 === 0;
-        const real = () => bench.revoke(id, inMs, isGone);
+        const real = () => machine.revoke(id, inMs, isGone);
         return pair.do(`revoke ${id} ${inMs} ${isGone}`, real, () => model.revoke(id, inMs, isGone));
       }
       case "vouch": {
@@ -183,19 +183,19 @@ class Play {
         const { id, fence } = at(blocking.length > 0 && s.m % 4 > 0 ? blocking : granted, s.n);
         return pair.do(
           `vouch ${id}`,
-          () => bench.endHandBack(id),
+          () => machine.endHandBack(id),
           () => model.endHandBack(fence),
         );
       }
       case "set": {
         const name = at(names, s.name);
         const capacity = at([0, 1, 2, 3, 5], s.n);
-        const real = () => bench.semaphore(name, capacity);
+        const real = () => machine.semaphore(name, capacity);
         return pair.do(`set ${name} ${capacity}`, real, () => model.setSemaphore(name, capacity));
       }
       case "delete": {
         const name = at(names, s.name);
-        const real = () => bench.semaphore(name, undefined);
+        const real = () => machine.semaphore(name, undefined);
         return pair.do(`delete ${name}`, real, () => model.deleteSemaphore(name));
       }
     }
@@ -207,7 +207,7 @@ class Play {
   }
 
   #open(s: Step): void {
-    const { bench, model } = this.pair;
+    const { machine, model } = this.pair;
     const current = this.#idOf(s.session);
     const isEnded = model.sessions.some(({ id, end }) => id === current && end !== undefined);
     if (isEnded && s.n % 5 > 0) this.#opened[s.session] = (this.#opened[s.session] ?? 0) + 1;
@@ -217,14 +217,14 @@ class Play {
     const options = delay === undefined ? { ttlMs } : { ttlMs, lockDelayMs: delay };
     this.pair.do(
       `open ${id}`,
-      () => bench.open(id, options),
+      () => machine.open(id, options),
       () => model.open(id, ttlMs, delay),
     );
   }
 
   /** Picks a session ID and a claim ID. Usually picks a live claim and the session that owns it. */
   #pickClaim(s: Step, session: string): readonly [session: string, claim: string] {
-    const live = [...this.pair.bench.state.claims.values()].filter(({ state }) => state !== "ended");
+    const live = [...this.pair.machine.state.claims.values()].filter(({ state }) => state !== "ended");
     if (s.n % 4 === 0 || live.length === 0) return [session, `c${s.claim}`];
     const claim = at(live, s.claim);
     return [claim.session.id, claim.id];

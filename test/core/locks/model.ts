@@ -4,7 +4,7 @@
  * The model shares no code with src/core/locks, and was written from Guarantees §1 (rules 4, 6) and §2–§5.
  */
 
-import type { NoteOptions } from "./bench.ts";
+import type { NoteOptions } from "./test-machine.ts";
 
 interface ModelSession {
   readonly id: string;

@@ -6,7 +6,7 @@ import { expect, it } from "vitest";
 import type { ResourceRequest } from "../../../src/core/locks/commands.ts";
 import { imageOf } from "../../../src/core/locks/snapshot/image.ts";
 import { ImageReader } from "../../../src/core/locks/snapshot/image-reader.ts";
-import { type AcquireOptions, Bench } from "./bench.ts";
+import { type AcquireOptions, TestMachine } from "./test-machine.ts";
 
 const waits = { waitMs: 60_000 } as const;
 
@@ -22,15 +22,15 @@ function all(...resources: readonly ResourceRequest[]): AcquireOptions {
   return { ...waits, resources };
 }
 
-function bench(settings = {}): Bench {
-  const b = new Bench(settings);
+function machine(settings = {}): TestMachine {
+  const b = new TestMachine(settings);
   b.raiseVersion();
   for (const id of ["s", "t", "u"]) b.open(id, { ttlMs: 60_000 });
   return b;
 }
 
 it("a multi-lock claim is granted and released atomically, with one fencing token", () => {
-  const b = bench();
+  const b = machine();
   b.acquire("s", "c", all(lock("a"), lock("b", "shared"), permits("p", 2)));
 
   expect(b.stateOf("c")).toBe("held");
@@ -43,7 +43,7 @@ it("a multi-lock claim is granted and released atomically, with one fencing toke
 });
 
 it("a multi-lock claim holds nothing while it waits, so opposite lock orders cannot deadlock", () => {
-  const b = bench();
+  const b = machine();
   b.acquire("s", "first", { lock: "b" });
   b.acquire("t", "ab", all(lock("a"), lock("b")));
   b.acquire("u", "ba", all(lock("b"), lock("a")));
@@ -56,7 +56,7 @@ it("a multi-lock claim holds nothing while it waits, so opposite lock orders can
 });
 
 it("a waiting multi-lock claim reserves its free locks, so try-locks fail with queue-ahead", () => {
-  const b = bench();
+  const b = machine();
   b.acquire("s", "first", { lock: "b" });
   b.acquire("t", "ab", all(lock("a"), lock("b")));
   b.acquire("u", "try", { lock: "a" });
@@ -69,7 +69,7 @@ it("a waiting multi-lock claim reserves its free locks, so try-locks fail with q
 });
 
 it("a multi-lock claim waiting for a shared lock admits readers to that lock, but not writers", () => {
-  const b = bench();
+  const b = machine();
   b.acquire("s", "first", { lock: "b" });
   b.acquire("t", "reader", all(lock("a", "shared"), lock("b")));
   b.acquire("u", "r2", { ...waits, lock: "a", mode: "shared" });
@@ -80,7 +80,7 @@ it("a multi-lock claim waiting for a shared lock admits readers to that lock, bu
 });
 
 it("a lost multi-lock hold leaves one barrier that blocks all of its resources", () => {
-  const b = bench();
+  const b = machine();
   b.acquire("s", "c", { ...all(lock("a"), permits("p", 3)), maxHoldMs: 1_000, lockDelayMs: 5_000 });
   b.acquire("t", "d", { ...waits, lock: "a" });
   b.acquire("u", "e", { ...waits, semaphore: "p" });
@@ -94,7 +94,7 @@ it("a lost multi-lock hold leaves one barrier that blocks all of its resources",
 });
 
 it("a shared claim bypasses a multi-lock shared claim that is blocked only on another lock", () => {
-  const b = bench();
+  const b = machine();
   b.acquire("s", "x", { resources: [lock("a"), lock("b", "exclusive")] });
   b.acquire("t", "old", { ...waits, lock: "b" });
   b.acquire("t", "both", all(lock("a", "shared"), lock("b")));
@@ -105,7 +105,7 @@ it("a shared claim bypasses a multi-lock shared claim that is blocked only on an
 });
 
 it("a waiter past its deadline times out instead of being granted when the multi-lock claim ahead of it is granted", () => {
-  const b = bench();
+  const b = machine();
   b.acquire("u", "x", { lock: "a", lockDelayMs: 100 });
   b.kill("u", true);
   b.acquire("s", "both", all(lock("a"), permits("p", 1)));
@@ -117,7 +117,7 @@ it("a waiter past its deadline times out instead of being granted when the multi
 });
 
 /** Sets up a grant that unblocks two queues. The next claim in one of them has expired. */
-function dueBeside(b: Bench): void {
+function dueBeside(b: TestMachine): void {
   b.acquire("u", "x", { lock: "a", lockDelayMs: 100 });
   b.kill("u", true);
   b.acquire("s", "both", all(lock("a"), permits("p", 1), permits("q", 1)));
@@ -127,7 +127,7 @@ function dueBeside(b: Bench): void {
 }
 
 it("granting a multi-lock claim advances each of its queues, even if the next waiter in one of them has expired", () => {
-  const b = bench();
+  const b = machine();
   dueBeside(b);
 
   expect([b.stateOf("both"), b.stateOf("next"), b.stateOf("due")]).toEqual([
@@ -138,7 +138,7 @@ it("granting a multi-lock claim advances each of its queues, even if the next wa
 });
 
 it("an unblocked waiter that version 5 failed to grant survives a snapshot and is granted on upgrade", () => {
-  const b = new Bench();
+  const b = new TestMachine();
   b.do({ kind: "raise-version", version: 5 });
   for (const id of ["s", "t", "u"]) b.open(id, { ttlMs: 60_000 });
   dueBeside(b);
@@ -154,7 +154,7 @@ it("an unblocked waiter that version 5 failed to grant survives a snapshot and i
 });
 
 it("a claim with `beside` joins its session's shared lock ahead of waiters blocked by that session", () => {
-  const b = bench();
+  const b = machine();
   b.acquire("s", "one", { resources: [lock("dir", "shared"), lock("dir/1")] });
   b.acquire("t", "whole", { ...waits, lock: "dir" });
   const next = [lock("dir", "shared"), lock("dir/2")];
@@ -174,7 +174,7 @@ it("a claim with `beside` joins its session's shared lock ahead of waiters block
 });
 
 it("a claim with `beside` still bypasses the queue after the referenced hold ends, if its session has another shared hold on the lock", () => {
-  const b = bench();
+  const b = machine();
   b.acquire("s", "one", { resources: [lock("dir", "shared"), lock("dir/1")] });
   b.acquire("s", "two", { resources: [lock("dir", "shared"), lock("dir/2")] });
   b.acquire("u", "other", { resources: [lock("dir", "shared"), lock("dir/3")] });
@@ -187,7 +187,7 @@ it("a claim with `beside` still bypasses the queue after the referenced hold end
 });
 
 it("an ended multi-lock claim counts once per resource toward the remembered-claims limit", () => {
-  const b = bench({ rememberedClaimsPerSession: 10 });
+  const b = machine({ rememberedClaimsPerSession: 10 });
   const resources = Array.from({ length: 4 }, (_, i) => lock(`l${i}`));
   for (const id of ["c1", "c2", "c3"]) {
     b.acquire("s", id, { resources });
@@ -202,7 +202,7 @@ it("an ended multi-lock claim counts once per resource toward the remembered-cla
 });
 
 it("the additional names in a multi-lock claim and in its barrier count toward string memory", () => {
-  const b = bench();
+  const b = machine();
   const before = b.state.textLength;
   b.acquire("s", "c", { resources: [lock("a"), lock("bcd")], maxHoldMs: 1_000 });
   const held = b.state.textLength;

@@ -3,7 +3,7 @@
  */
 import { expect, it } from "vitest";
 import type { Session } from "../../../src/core/locks/records.ts";
-import { Bench } from "./bench.ts";
+import { TestMachine } from "./test-machine.ts";
 
 const name = `as.${"a".repeat(40)}`;
 
@@ -11,19 +11,19 @@ const waits = { waitMs: 50_000 } as const;
 const lock = (of: string) => ({ kind: "lock", name: of, mode: "exclusive" }) as const;
 const alreadyHeld = (id: string) => ({ kind: "already-held", claim: { id } });
 
-function bench(): Bench {
-  const b = new Bench({ lockDelayMs: 0 });
+function machine(): TestMachine {
+  const b = new TestMachine({ lockDelayMs: 0 });
   b.raiseVersion();
   b.open(name, { ttlMs: 60_000, label: "first" });
   return b;
 }
 
-function ended(b: Bench): Session["end"] {
+function ended(b: TestMachine): Session["end"] {
   return b.session(name).end;
 }
 
 it("reopening a named holder's session while it has claims renews the session and ignores the new options", () => {
-  const b = bench();
+  const b = machine();
   b.acquire(name, "c");
   b.advance(30_000);
 
@@ -32,7 +32,7 @@ it("reopening a named holder's session while it has claims renews the session an
 });
 
 it("reopening a named holder's session when it has no claims applies the new options but never shortens the lease", () => {
-  const b = bench();
+  const b = machine();
 
   expect(b.open(name, { ttlMs: 7_000, label: "second" })).toMatchObject({ kind: "session", created: true });
   expect(b.session(name)).toMatchObject({ ttlMs: 7_000, label: "second", expiresAt: 60_000 });
@@ -42,7 +42,7 @@ it("reopening a named holder's session when it has no claims applies the new opt
 });
 
 it("a reopened named holder remembers its old claims, so a delayed duplicate grants nothing", () => {
-  const b = bench();
+  const b = machine();
   b.acquire(name, "c");
   b.close(name);
   b.open(name);
@@ -51,7 +51,7 @@ it("a reopened named holder remembers its old claims, so a delayed duplicate gra
 });
 
 it("a named holder's session that expired while holding locks must be closed before it can be reopened", () => {
-  const b = bench();
+  const b = machine();
   b.acquire(name, "c");
   b.advance(60_000);
 
@@ -64,7 +64,7 @@ it("a named holder's session that expired while holding locks must be closed bef
 });
 
 it("an expired named holder cannot be reopened if a max-hold loss is still unreported", () => {
-  const b = bench();
+  const b = machine();
   b.acquire(name, "c", { maxHoldMs: 10_000 });
   b.advance(70_000);
 
@@ -72,7 +72,7 @@ it("an expired named holder cannot be reopened if a max-hold loss is still unrep
 });
 
 it("closing a named holder ends its hand-backs and unblocks waiters", () => {
-  const b = bench();
+  const b = machine();
   b.open("other", { ttlMs: 90_000 });
   b.acquire(name, "c", { maxHoldMs: 10_000 });
   b.acquire("other", "next", { waitMs: 80_000 });
@@ -84,7 +84,7 @@ it("closing a named holder ends its hand-backs and unblocks waiters", () => {
 });
 
 it("an expired named holder can be reopened immediately if it has no unreported loss", () => {
-  const b = bench();
+  const b = machine();
   b.acquire(name, "c", { maxHoldMs: 10_000 });
   b.advance(10_000);
   b.keepAlive(name, b.session(name).lastRenewal);
@@ -96,7 +96,7 @@ it("an expired named holder can be reopened immediately if it has no unreported 
 });
 
 it("opening a named holder reports a max-hold loss instead of recreating the session", () => {
-  const b = bench();
+  const b = machine();
   b.acquire(name, "c", { maxHoldMs: 10_000 });
   b.advance(10_000);
 
@@ -107,7 +107,7 @@ it("opening a named holder reports a max-hold loss instead of recreating the ses
 });
 
 it("a named holder can reacquire a lost lock only after acknowledging the loss", () => {
-  const b = bench();
+  const b = machine();
   b.acquire(name, "c", { maxHoldMs: 10_000 });
   b.advance(10_000);
 
@@ -118,7 +118,7 @@ it("a named holder can reacquire a lost lock only after acknowledging the loss",
 });
 
 it("a delayed close request for an earlier incarnation does not end a reopened named holder", () => {
-  const b = bench();
+  const b = machine();
   b.acquire(name, "c");
   const { createdWallMs } = b.session(name);
   b.close(name, createdWallMs);
@@ -131,7 +131,7 @@ it("a delayed close request for an earlier incarnation does not end a reopened n
 });
 
 it("a named holder's request for an already held lock returns the existing hold, even if others are queued", () => {
-  const b = bench();
+  const b = machine();
   b.open("other", { ttlMs: 90_000 });
   b.acquire(name, "c", { resources: [lock("a"), lock("b")] });
   b.acquire("other", "next", { ...waits, lock: "b" });
@@ -140,7 +140,7 @@ it("a named holder's request for an already held lock returns the existing hold,
 });
 
 it("a named holder reuses its existing permits if they satisfy a request, and otherwise gets new slots", () => {
-  const b = bench();
+  const b = machine();
   const slots = (permits: number) =>
     ({ kind: "semaphore", name: "phones", permits, capacity: 3, isNumbered: true }) as const;
   b.acquire(name, "c", { resources: [slots(1)] });
@@ -152,7 +152,7 @@ it("a named holder reuses its existing permits if they satisfy a request, and ot
 });
 
 it("a named holder's clients with distinct owners get separate permits, limited by the capacity", () => {
-  const b = bench();
+  const b = machine();
   const phone = { kind: "semaphore", name: "phones", permits: 1, capacity: 2, isNumbered: true } as const;
   const take = (id: string, owner?: string) =>
     b.acquire(name, id, { ...waits, resources: [phone], ...(owner !== undefined && { owner }) });
@@ -169,7 +169,7 @@ it("a named holder's clients with distinct owners get separate permits, limited 
 });
 
 it("a named holder's multi-lock request that overlaps an existing hold gets already-held", () => {
-  const b = bench();
+  const b = machine();
   b.acquire(name, "c", { lock: "b" });
   b.acquire(name, "both", { resources: [lock("x"), { ...lock("y"), mode: "shared" }] });
 
@@ -184,7 +184,7 @@ it("a named holder's multi-lock request that overlaps an existing hold gets alre
 });
 
 it("a named holder's clients queue independently, and the first grant serves all of them", () => {
-  const b = bench();
+  const b = machine();
   b.open("other", { ttlMs: 90_000 });
   b.acquire("other", "held");
   b.acquire(name, "first", waits);
@@ -203,7 +203,7 @@ it("a named holder's clients queue independently, and the first grant serves all
 });
 
 it("an upgrade of a named holder's shared lock is rejected as a deadlock", () => {
-  const b = bench();
+  const b = machine();
   b.acquire(name, "c", { mode: "shared" });
 
   expect(b.acquire(name, "d", waits)).toMatchObject({
@@ -215,7 +215,7 @@ it("an upgrade of a named holder's shared lock is rejected as a deadlock", () =>
 });
 
 it("a named holder's session uses the longest TTL that any of its clients requested", () => {
-  const b = bench();
+  const b = machine();
   b.acquire(name, "c");
   b.open(name, { ttlMs: 7_200_000 });
   b.open(name, { ttlMs: 7_000 });
@@ -224,7 +224,7 @@ it("a named holder's session uses the longest TTL that any of its clients reques
 });
 
 it("an owner in a named holder's session may have only one waiting claim in version 5, and several in later versions", () => {
-  const b = new Bench();
+  const b = new TestMachine();
   b.do({ kind: "raise-version", version: 5 });
   b.open("other", { ttlMs: 90_000 });
   b.open(name, { ttlMs: 60_000 });
@@ -242,7 +242,7 @@ it("an owner in a named holder's session may have only one waiting claim in vers
 });
 
 it("a named holder's session is an ordinary session before version 5", () => {
-  const b = new Bench();
+  const b = new TestMachine();
   b.open(name, { ttlMs: 60_000 });
 
   expect(b.open(name, { ttlMs: 7_000 }).kind).toBe("session-conflict");
@@ -252,7 +252,10 @@ it("a named holder's session is an ordinary session before version 5", () => {
 
 it("a maximum TTL of three weeks is accepted only after the cluster version is raised", () => {
   const weeks = { kind: "set-settings", changes: [["ttlMsMax", 21 * 86_400_000]] } as const;
-  const [older, newer] = [new Bench({ ttlMsMax: 86_400_000 }), new Bench({ ttlMsMax: 86_400_000 })];
+  const [older, newer] = [
+    new TestMachine({ ttlMsMax: 86_400_000 }),
+    new TestMachine({ ttlMsMax: 86_400_000 }),
+  ];
   newer.raiseVersion();
 
   expect([older.do(weeks).kind, newer.do(weeks).kind]).toEqual(["settings-refused", "settings"]);

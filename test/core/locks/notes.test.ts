@@ -3,17 +3,17 @@
  * operations.
  */
 import { describe, expect, it } from "vitest";
-import { Bench } from "./bench.ts";
+import { TestMachine } from "./test-machine.ts";
 
-function held(): Bench {
-  const b = new Bench({ claims: 4, claimsPerSession: 4 });
+function held(): TestMachine {
+  const b = new TestMachine({ claims: 4, claimsPerSession: 4 });
   b.raiseVersion();
   b.open("s", { lockDelayMs: 0 });
   b.acquire("s", "c");
   return b;
 }
 
-const noteOf = ({ state }: Bench, name = "a"): string | undefined => state.notes.get(name)?.text;
+const noteOf = ({ state }: TestMachine, name = "a"): string | undefined => state.notes.get(name)?.text;
 
 it("a note outlives its hold, and only the next holder can change it", () => {
   const b = held();
@@ -70,7 +70,7 @@ describe("a note", () => {
   });
 
   it("counts toward the claim limit of the token that last wrote it", () => {
-    const b = new Bench();
+    const b = new TestMachine();
     b.raiseVersion();
     for (const [id, token] of [
       ["s", "few"],
@@ -92,7 +92,7 @@ describe("a note", () => {
 
 describe("a run-once job", () => {
   /** Runs the job under a new hold unless it is already done. Returns whether it ran. */
-  function job(b: Bench, key: string, work = (_claim: string): boolean => true): boolean {
+  function job(b: TestMachine, key: string, work = (_claim: string): boolean => true): boolean {
     const id = `c${b.state.revision}`;
     b.acquire("s", id, { lock: "job" });
     const outcome = b.reserve("s", id, key);
@@ -172,8 +172,8 @@ describe("the memory budget for notes", () => {
   const bytesMax = 4_000;
   const long = "x".repeat(1_500);
 
-  function tokens(): Bench {
-    const b = new Bench();
+  function tokens(): TestMachine {
+    const b = new TestMachine();
     b.raiseVersion();
     for (const id of ["one", "two", "three"]) {
       b.open(id, { realm: b.token(id) });
@@ -215,7 +215,7 @@ it("an operator's note removal skips a note that was rewritten after it was sele
 });
 
 it("an upgrade moves the note of a lock name with whitespace to the trimmed name", () => {
-  const b = new Bench();
+  const b = new TestMachine();
   b.open("s");
   b.acquire("s", "c", { lock: "job " });
   b.do({ kind: "raise-version", version: 8 });

@@ -13,15 +13,15 @@ import {
 } from "../../../src/core/locks/records.ts";
 import { check } from "../../support/prop.ts";
 import { finishScan } from "../../support/scan.ts";
-import { Bench } from "./bench.ts";
 import { history, play } from "./histories.ts";
+import { TestMachine } from "./test-machine.ts";
 
 it("the list of resources blocked by a lost hold matches a full scan", () => {
   let compared = 0;
   check(
     fc.property(history, (steps) => {
       const state = createLockState({ idleEntries: 0 });
-      for (const entry of play(steps, {}).bench.log) apply(state, entry);
+      for (const entry of play(steps, {}).machine.log) apply(state, entry);
       // Exclude barriers caused by `minHoldMs`, because those are created even after a clean release.
       const isLost = ({ fence }: Barrier): boolean => {
         const claim = [...state.claims.values()].find(({ grant }) => grant?.fence === fence);
@@ -51,7 +51,7 @@ it("the oldest holds and waiters match a full scan of all claims, packed or not"
   check(
     fc.property(history, fc.integer({ min: 1, max: 3 }), fc.boolean(), (steps, count, isAll) => {
       const state = createLockState({ idleEntries: 0 });
-      for (const entry of play(steps, {}).bench.log) apply(state, entry);
+      for (const entry of play(steps, {}).machine.log) apply(state, entry);
       const isWanted = (name: string): boolean => isAll || name === "l0";
       const isFirst = ({ resources }: Claim, i: number, all: readonly Claim[]): boolean => {
         const before = all.slice(0, i).flatMap((other) => other.resources);
@@ -86,16 +86,16 @@ it("the oldest holds and waiters match a full scan of all claims, packed or not"
 it.each([0, 1_000])(
   "the oldest holds include Redis string keys but not sorted sets (idleEntries: %s)",
   (idleEntries) => {
-    const bench = new Bench();
+    const machine = new TestMachine();
     for (const [name, kind] of [
       ["pool", "members"],
       ["lock", "value"],
     ] as const) {
       const key = { name, seen: 0, effect: "new", value: [[kind, "[]"]], leaseMs: undefined } as const;
-      bench.do({ kind: "change-keys", keys: [key] });
+      machine.do({ kind: "change-keys", keys: [key] });
     }
     const state = createLockState({ idleEntries });
-    for (const entry of bench.log) apply(state, entry);
+    for (const entry of machine.log) apply(state, entry);
 
     const found = finishScan(oldestHolds(state, { count: 9, isWanted: () => true }));
 
@@ -104,43 +104,43 @@ it.each([0, 1_000])(
 );
 
 it("the oldest hold is found although it is packed or moved while the scan pauses", () => {
-  const bench = new Bench({}, true, { idleEntries: Infinity });
-  bench.checksEach = false;
-  bench.open("s");
+  const machine = new TestMachine({}, true, { idleEntries: Infinity });
+  machine.checksEach = false;
+  machine.open("s");
   for (let i = 0; i < 3_000; i++) {
-    bench.time++;
-    bench.acquire("s", `c${i}`, { lock: `l${i}` });
+    machine.time++;
+    machine.acquire("s", `c${i}`, { lock: `l${i}` });
   }
-  const table = tableOf(bench.state);
+  const table = tableOf(machine.state);
   const pack = (i: number) => table.pack(table.claim(`c${i}`) as Claim);
   const oldest = (disturb: () => unknown) => {
     let steps = 0;
-    const scan = oldestHolds(bench.state, { count: 1, isWanted: () => true });
+    const scan = oldestHolds(machine.state, { count: 1, isWanted: () => true });
     return finishScan(scan, () => steps++ === 0 && disturb())[0]?.id;
   };
   for (let i = 2_999; i >= 1; i--) pack(i);
   pack(0);
 
   // The last row, which is the oldest hold, moves to the first position, which has been scanned.
-  expect(oldest(() => bench.release("s", "c2999"))).toBe("c0");
+  expect(oldest(() => machine.release("s", "c2999"))).toBe("c0");
   for (let i = 2_998; i >= 0; i--) table.claim(`c${i}`);
   expect(oldest(() => pack(0))).toBe("c0");
 });
 
 it("omits a claim whose ID is reused for an unwanted name during the scan", () => {
-  const bench = new Bench({ rememberedClaims: 0 });
-  bench.checksEach = false;
-  bench.open("s");
-  for (const lock of ["wanted", "hidden"]) bench.acquire("s", lock, { lock });
-  bench.acquire("s", "reused", { lock: "wanted", waitMs: 1_000 });
-  for (let i = 0; i < stepItems; i++) bench.acquire("s", `w${i}`, { lock: "hidden", waitMs: 1_000 });
-  const scan = oldestWaits(bench.state, { count: 1, isWanted: (name) => name === "wanted" });
+  const machine = new TestMachine({ rememberedClaims: 0 });
+  machine.checksEach = false;
+  machine.open("s");
+  for (const lock of ["wanted", "hidden"]) machine.acquire("s", lock, { lock });
+  machine.acquire("s", "reused", { lock: "wanted", waitMs: 1_000 });
+  for (let i = 0; i < stepItems; i++) machine.acquire("s", `w${i}`, { lock: "hidden", waitMs: 1_000 });
+  const scan = oldestWaits(machine.state, { count: 1, isWanted: (name) => name === "wanted" });
   expect(scan.next().done).toBe(false);
 
-  bench.release("s", "reused");
-  bench.advance(1);
-  bench.acquire("s", "reused", { lock: "hidden", waitMs: 1_000 });
+  machine.release("s", "reused");
+  machine.advance(1);
+  machine.acquire("s", "reused", { lock: "hidden", waitMs: 1_000 });
 
-  expect(bench.state.claims.get("reused")?.state).toBe("waiting");
+  expect(machine.state.claims.get("reused")?.state).toBe("waiting");
   expect(finishScan(scan).length).toBe(0);
 });

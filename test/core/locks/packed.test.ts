@@ -9,8 +9,8 @@ import { imageOf } from "../../../src/core/locks/snapshot/image.ts";
 import { heapUsed } from "../../support/garbage.ts";
 import { check } from "../../support/prop.ts";
 import { checkIndexes } from "../../tools/sim/index-check.ts";
-import { Bench } from "./bench.ts";
 import { history, play } from "./histories.ts";
+import { TestMachine } from "./test-machine.ts";
 
 const packImmediately = { idleEntries: 0 };
 
@@ -22,8 +22,8 @@ function packedIn(state: MachineState): number {
  * Creates locks `l0`, `l1`, … held by claims `c0`, `c1`, … that alternate between sessions `s0` and `s1`. All
  * holds are packed.
  */
-function packed(locks: number): Bench {
-  const b = new Bench({ claimsPerSession: 100_000 }, true, packImmediately);
+function packed(locks: number): TestMachine {
+  const b = new TestMachine({ claimsPerSession: 100_000 }, true, packImmediately);
   for (const id of ["s0", "s1"]) b.open(id, { ttlMs: 60_000 });
   for (let i = 0; i < locks; i++) b.acquire(`s${i % 2}`, `c${i}`, { lock: `l${i}` });
   for (let i = 0; i < 3; i++) b.advance(1);
@@ -36,10 +36,10 @@ describe("a packed hold", () => {
     let maxPacked = 0;
     check(
       fc.property(history, (steps) => {
-        const { bench } = play(steps, { rememberedClaimsPerSession: 3 });
+        const { machine } = play(steps, { rememberedClaimsPerSession: 3 });
         const eager = createLockState(packImmediately);
         const never = createLockState({ idleEntries: Infinity });
-        for (const entry of bench.log) {
+        for (const entry of machine.log) {
           const actual = apply(eager, entry);
           const expected = apply(never, entry);
           expect(actual.outcome.kind).toBe(expected.outcome.kind);
@@ -73,7 +73,7 @@ describe("a packed hold", () => {
   });
 
   it("keeps its owner, so requesting the same lock again returns already-held", () => {
-    const b = new Bench({}, true, packImmediately);
+    const b = new TestMachine({}, true, packImmediately);
     b.open("s");
     b.acquire("s", "c", { lock: "l", owner: "thread" });
     b.advance(1);
@@ -110,7 +110,7 @@ describe("a packed hold", () => {
   });
 
   it("does not retain its neighbors' strings in memory once unpacked", () => {
-    const b = new Bench({ claimsPerSession: 100_000 }, true, packImmediately);
+    const b = new TestMachine({ claimsPerSession: 100_000 }, true, packImmediately);
     b.checksEach = false;
     for (const id of ["s", "waits"]) b.open(id, { ttlMs: 60_000 });
     const nameOf = (i: number): string => `${i}/`.padEnd(500, "x");
@@ -129,7 +129,7 @@ describe("a packed hold", () => {
   });
 
   it("is never used for permits, for a hold with a max-hold, or for a lock with waiters or other holders", () => {
-    const b = new Bench({}, true, packImmediately);
+    const b = new TestMachine({}, true, packImmediately);
     b.open("s");
     b.open("t");
     b.acquire("s", "limited", { lock: "a", maxHoldMs: 5_000 });

@@ -6,14 +6,14 @@ import { barrierEnd } from "../../../src/core/locks/barriers.ts";
 import { countKeys } from "../../../src/core/locks/once-keys.ts";
 import type { Outcome } from "../../../src/core/locks/outcomes.ts";
 import type { Claim, MachineState } from "../../../src/core/locks/records.ts";
-import { type AcquireOptions, Bench, firstFence } from "./bench.ts";
 import { describe as describeClaim, Model, type ModelAcquire } from "./model.ts";
+import { type AcquireOptions, firstFence, TestMachine } from "./test-machine.ts";
 
 const electionMaxMs = 500;
 const lockDelayMs = 900;
 
 export class Pair {
-  readonly bench = new Bench({
+  readonly machine = new TestMachine({
     electionTimeoutMaxMs: electionMaxMs,
     lockDelayMs,
     rememberedClaimsPerSession: 1_000_000,
@@ -27,13 +27,13 @@ export class Pair {
   operations = 0;
 
   constructor() {
-    this.bench.raiseVersion();
+    this.machine.raiseVersion();
   }
 
   do(what: string, real: () => Outcome, model: () => string): void {
     this.operations++;
-    this.history.push(`${this.bench.time} ${what}`);
-    const expected = this.model.entry(this.bench.time, model);
+    this.history.push(`${this.machine.time} ${what}`);
+    const expected = this.model.entry(this.machine.time, model);
     const actual = formatOutcome(real());
     if (actual !== expected) this.#fail(`expected outcome ${expected}, got ${actual}`);
     const [kind = ""] = actual.replace(/^c\d+ (ended (?=deadlock))?/, "").split(" ");
@@ -44,7 +44,7 @@ export class Pair {
   acquire(request: ModelAcquire): void {
     this.do(
       `acquire ${JSON.stringify(request)}`,
-      () => this.bench.acquire(request.session, request.claim, optionsOf(request)),
+      () => this.machine.acquire(request.session, request.claim, optionsOf(request)),
       () => this.model.acquire(request),
     );
   }
@@ -52,12 +52,12 @@ export class Pair {
   term(): void {
     this.history.push("term");
     this.model.term();
-    this.bench.startTerm();
+    this.machine.startTerm();
     this.compare();
   }
 
   compare(): void {
-    const { state } = this.bench;
+    const { state } = this.machine;
     const real = visibleStateOf(state).join("\n");
     const model = visibleStateOfModel(this.model).join("\n");
     if (real !== model) this.#fail(`visible state differs. Machine:\n${real}\nModel:\n${model}`);

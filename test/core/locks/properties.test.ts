@@ -11,10 +11,10 @@ import { history, play } from "./histories.ts";
 it("all invariants hold after every entry, and replaying the log gives the same state (I1–I6, I12)", () => {
   check(
     fc.property(history, (steps) => {
-      const { bench } = play(steps, {});
+      const { machine } = play(steps, {});
       const copy = createLockState();
-      for (const entry of bench.log) apply(copy, entry);
-      expect(stateHash(copy)).toBe(stateHash(bench.state));
+      for (const entry of machine.log) apply(copy, entry);
+      expect(stateHash(copy)).toBe(stateHash(machine.state));
     }),
     400,
   );
@@ -34,8 +34,8 @@ it("the sweep budget changes when a deadline is handled, but never an outcome", 
 it("a resource is granted in arrival order, except that shared claims may be reordered if one is a multi-lock claim (I3, I6)", () => {
   check(
     fc.property(history, (steps) => {
-      const { bench } = play(steps, {});
-      const granted = [...bench.state.claims.values()].filter((c) => c.grant !== undefined);
+      const { machine } = play(steps, {});
+      const granted = [...machine.state.claims.values()].filter((c) => c.grant !== undefined);
       for (const name of ["l0", "l1", "p"]) {
         const ofLock = granted
           .filter(
@@ -64,15 +64,15 @@ it("a resource is granted in arrival order, except that shared claims may be reo
 it("no claims or resources remain after all sessions have expired", () => {
   check(
     fc.property(history, (steps) => {
-      const { bench } = play(steps, { tombstoneMs: 1 });
-      bench.semaphore("p", undefined);
-      for (let i = 0; i < 100; i++) bench.advance(1_000);
-      bench.semaphore("p", undefined);
+      const { machine } = play(steps, { tombstoneMs: 1 });
+      machine.semaphore("p", undefined);
+      for (let i = 0; i < 100; i++) machine.advance(1_000);
+      machine.semaphore("p", undefined);
 
-      expect(bench.state.sessions.size).toBe(0);
-      expect(bench.state.heldCount + bench.state.waitingCount).toBe(0);
-      expect(bench.state.resources.size).toBe(0);
-      expect(bench.state.claims.size).toBe(0);
+      expect(machine.state.sessions.size).toBe(0);
+      expect(machine.state.heldCount + machine.state.waitingCount).toBe(0);
+      expect(machine.state.resources.size).toBe(0);
+      expect(machine.state.claims.size).toBe(0);
     }),
     200,
   );

@@ -28,7 +28,7 @@ import {
   tokensVersion,
 } from "../../../src/core/locks/versions.ts";
 import type { Proposal } from "../../../src/server/node/contract.ts";
-import { Bench } from "./bench.ts";
+import { TestMachine } from "./test-machine.ts";
 
 const entriesMax = 120;
 const named = [`as.${"0".repeat(40)}`, `as.${"1".repeat(40)}`];
@@ -40,13 +40,13 @@ export function playRandomLog(seed: number, version: number): string {
   const hasher = createHasher();
   for (let i = 0; i < entriesMax; i++) {
     log.step();
-    hasher.text(stateHash(log.bench.state));
+    hasher.text(stateHash(log.machine.state));
   }
   return hashHex(hasher.digest());
 }
 
 export class RandomLog {
-  readonly bench: Bench;
+  readonly machine: TestMachine;
   readonly #random: Prng;
   readonly #version: number;
   readonly #sessions: readonly string[];
@@ -63,7 +63,7 @@ export class RandomLog {
     this.#ttlMs = pick([undefined, 2_000, 3_000]);
     this.#sessions = ["s0", "s1", "s2", "s3", "s4", ...(version >= namesVersion ? named : [])];
     const claims = pick([6, 12, 1_000]);
-    this.bench = new Bench({
+    this.machine = new TestMachine({
       electionTimeoutMaxMs: pick([30, 250, 500]),
       lockDelayMs: pick([0, 500]),
       sessions: pick([4, 6, 1_000]),
@@ -77,24 +77,24 @@ export class RandomLog {
       semaphores: 2,
       sweepBudget: pick([1, 1, 1, 2, 3, 5]),
     });
-    this.bench.checksEach = false;
-    if (version > 1) this.bench.do({ kind: "raise-version", version });
-    for (const id of this.#sessions) this.bench.do(this.#open(id));
+    this.machine.checksEach = false;
+    if (version > 1) this.machine.do({ kind: "raise-version", version });
+    for (const id of this.#sessions) this.machine.do(this.#open(id));
   }
 
   step(): void {
-    const { bench } = this;
+    const { machine } = this;
     const random = this.#random;
-    if (random.chance(this.#pace)) bench.time += random.pick([0, 100, 500, 1_000, 2_000, 3_000, 6_000]);
-    const isQuiet = bench.state.sessions.size < 3 && random.chance(0.5);
-    if (isQuiet) bench.do(this.#open(random.pick(this.#sessions)));
-    else if (random.chance(0.04)) bench.startTerm();
-    else bench.do(this.#command());
+    if (random.chance(this.#pace)) machine.time += random.pick([0, 100, 500, 1_000, 2_000, 3_000, 6_000]);
+    const isQuiet = machine.state.sessions.size < 3 && random.chance(0.5);
+    if (isQuiet) machine.do(this.#open(random.pick(this.#sessions)));
+    else if (random.chance(0.04)) machine.startTerm();
+    else machine.do(this.#command());
   }
 
   #command(): Proposal {
     const { pick, between, chance } = this.#random;
-    const { state } = this.bench;
+    const { state } = this.machine;
     const version = this.#version;
     const what = between(0, 99);
     if (what < 40) return this.#acquire();
@@ -138,7 +138,7 @@ export class RandomLog {
   /** Builds a note command, usually from a claim that holds its lock exclusively. */
   #writeNote(): Proposal {
     const { pick, chance } = this.#random;
-    const { claims, revision } = this.bench.state;
+    const { claims, revision } = this.machine.state;
     const holds = this.#claims.filter((id) => claims.get(id)?.resources[0]?.mode === "exclusive");
     const claimId = holds.length > 0 && chance(0.8) ? pick(holds) : undefined;
     const of =
@@ -149,7 +149,8 @@ export class RandomLog {
     const seen = pick([undefined, revision, revision - 3]);
     const name = pick([undefined, undefined, ...names]);
     if (this.#version < onceVersion) return { kind: "write-note", ...of, name, text, seen };
-    if (chance(0.1)) return { kind: "remove-notes", notes: [...this.bench.state.notes.values()].slice(0, 2) };
+    if (chance(0.1))
+      return { kind: "remove-notes", notes: [...this.machine.state.notes.values()].slice(0, 2) };
     const fields = {
       ...of,
       name,
@@ -163,7 +164,7 @@ export class RandomLog {
 
   #commandByFence(): Proposal {
     const { pick, chance } = this.#random;
-    const { barriers, fence: latest } = this.bench.state;
+    const { barriers, fence: latest } = this.machine.state;
     const fence = pick([latest, ...barriers.keys()]);
     if (chance(0.8)) return { kind: "end-hand-back", name: pick(names), fence, note: "" };
     return { kind: "revoke", claimId: this.#pickClaim().claimId, inMs: 0, note: "", isGone: false, fence };
@@ -196,7 +197,7 @@ export class RandomLog {
       isStep: chance(0.6),
       name: undefined,
       jobsMax: 2,
-      leaseRef: chance(0.6) ? this.bench.state.sessions.get(this.#session())?.ref : undefined,
+      leaseRef: chance(0.6) ? this.machine.state.sessions.get(this.#session())?.ref : undefined,
       ...(chance(0.3)
         ? { key: `${wallMs}`, overdueAfterMs: 1_000, schedule }
         : { key: pick([undefined, "k"]), overdueAfterMs: pick([undefined, 9_000]), schedule: undefined }),
@@ -220,7 +221,7 @@ export class RandomLog {
   /** Picks a session, usually a live one. */
   #session(): string {
     const { pick, chance } = this.#random;
-    const live = this.#sessions.filter((id) => this.bench.state.sessions.has(id));
+    const live = this.#sessions.filter((id) => this.machine.state.sessions.has(id));
     return live.length > 0 && chance(0.9) ? pick(live) : pick(this.#sessions);
   }
 
@@ -228,19 +229,19 @@ export class RandomLog {
   #pickClaim(): { readonly claimId: string; readonly sessionId: string } {
     const { pick, chance } = this.#random;
     const claimId = this.#claims.length === 0 ? "none" : pick(this.#claims.slice(-10));
-    const own = this.bench.state.claims.get(claimId)?.session.id;
+    const own = this.machine.state.claims.get(claimId)?.session.id;
     return { claimId, sessionId: own !== undefined && chance(0.9) ? own : this.#session() };
   }
 
   #renewal(): { readonly sessionId: string; readonly seen: number } {
     const sessionId = this.#session();
-    const seen = this.#random.chance(0.6) ? this.bench.state.sessions.get(sessionId)?.lastRenewal : 0;
+    const seen = this.#random.chance(0.6) ? this.machine.state.sessions.get(sessionId)?.lastRenewal : 0;
     return { sessionId, seen: seen ?? 0 };
   }
 
   #open(sessionId: string): Proposal {
     const { pick, chance } = this.#random;
-    const [token] = this.bench.state.tokens.values();
+    const [token] = this.machine.state.tokens.values();
     const isOfToken = token !== undefined && this.#version >= sharesVersion && chance(0.5);
     return {
       kind: "open-session",
@@ -317,7 +318,7 @@ export class RandomLog {
 
   #keyChangeOf(name: string): KeyChange {
     const { pick } = this.#random;
-    const lock = this.bench.state.resources.get(name);
+    const lock = this.machine.state.resources.get(name);
     const holder: Claim | undefined = lock?.holders.first();
     const effect =
       holder !== undefined && isKey(holder) ? pick(["same", "freed", "changed", "new"] as const) : "new";

@@ -5,17 +5,17 @@ import { apply, hasBootstrapped } from "../../../src/core/locks/machine.ts";
 import { defaultSettings } from "../../../src/core/locks/settings.ts";
 import { stateHash } from "../../../src/core/locks/snapshot/hash.ts";
 import { fenceLeap, prepareRestore } from "../../../src/core/locks/snapshot/restored.ts";
-import { Bench, firstSettings } from "./bench.ts";
+import { firstSettings, TestMachine } from "./test-machine.ts";
 
 /** Creates a state with a holder, a waiter behind it, held permits and a closed session. */
-function backedUp(): Bench {
-  const bench = new Bench();
-  for (const id of ["b", "a", "gone"]) bench.open(id);
-  bench.acquire("b", "b-1", { lock: "orders" });
-  bench.acquire("a", "a-1", { lock: "orders", waitMs: 60_000 });
-  bench.acquire("a", "a-2", { semaphore: "gpu", permits: 2, capacity: 3 });
-  bench.close("gone");
-  return bench;
+function backedUp(): TestMachine {
+  const machine = new TestMachine();
+  for (const id of ["b", "a", "gone"]) machine.open(id);
+  machine.acquire("b", "b-1", { lock: "orders" });
+  machine.acquire("a", "a-1", { lock: "orders", waitMs: 60_000 });
+  machine.acquire("a", "a-2", { semaphore: "gpu", permits: 2, capacity: 3 });
+  machine.close("gone");
+  return machine;
 }
 
 it("a restore ends all sessions, holds and waiting claims, but keeps settings and semaphores", () => {
@@ -31,21 +31,21 @@ it("a restore ends all sessions, holds and waiting claims, but keeps settings an
 });
 
 it("after a restore, a previously held lock is granted only once the old lease has expired, with a higher fencing token", () => {
-  const bench = backedUp();
-  const before = bench.state.fence;
-  prepareRestore(bench.state);
-  bench.startTerm();
-  bench.open("c");
-  const early = bench.acquire("c", "c-1", { lock: "orders" });
-  bench.acquire("c", "c-2", { lock: "orders", waitMs: 60_000 });
+  const machine = backedUp();
+  const before = machine.state.fence;
+  prepareRestore(machine.state);
+  machine.startTerm();
+  machine.open("c");
+  const early = machine.acquire("c", "c-1", { lock: "orders" });
+  machine.acquire("c", "c-2", { lock: "orders", waitMs: 60_000 });
   for (let i = 0; i < 6; i++) {
-    bench.advance(4_000);
-    bench.keepAlive("c");
+    machine.advance(4_000);
+    machine.keepAlive("c");
   }
 
   expect(early).toMatchObject({ kind: "claim", claim: { state: "ended" } });
-  expect(bench.state.claims.get("c-2")?.state).toBe("held");
-  expect(bench.state.claims.get("c-2")?.grant?.fence).toBeGreaterThan(before + fenceLeap);
+  expect(machine.state.claims.get("c-2")?.state).toBe("held");
+  expect(machine.state.claims.get("c-2")?.grant?.fence).toBeGreaterThan(before + fenceLeap);
 });
 
 it("all members that restore one backup reach the same state", () => {
@@ -58,7 +58,7 @@ it("all members that restore one backup reach the same state", () => {
 });
 
 it("two restores of one backup never issue the same fencing token (Guarantees §6)", () => {
-  const restoredAt = (seconds: number): Bench["state"] => {
+  const restoredAt = (seconds: number): TestMachine["state"] => {
     const { state } = backedUp();
     prepareRestore(state);
     expect(hasBootstrapped(state, `of ${seconds}`)).toBe(false);
@@ -80,5 +80,5 @@ it("two restores of one backup never issue the same fencing token (Guarantees §
 });
 
 it("a restore rejects the state of a cluster that was never bootstrapped", () => {
-  expect(() => prepareRestore(new Bench({}, false).state)).toThrow("bootstrapped");
+  expect(() => prepareRestore(new TestMachine({}, false).state)).toThrow("bootstrapped");
 });

@@ -7,14 +7,14 @@ import { imageOf } from "../../../src/core/locks/snapshot/image.ts";
 import { ImageReader } from "../../../src/core/locks/snapshot/image-reader.ts";
 import { revokesOf } from "../../../src/server/frontend/handlers/render/views.ts";
 import { scaled } from "../../support/scale.ts";
-import { Bench } from "./bench.ts";
+import { TestMachine } from "./test-machine.ts";
 
 /**
  * Creates sessions `s` and `t`, and revokes the holds `c0`, `c1`, … of session `s` with a one-hour grace
  * period.
  */
-function revoked(holds: number, note: string): Bench {
-  const b = new Bench();
+function revoked(holds: number, note: string): TestMachine {
+  const b = new TestMachine();
   b.raiseVersion();
   b.checksEach = false;
   for (const id of ["s", "t"]) b.open(id, { ttlMs: 60_000 });
@@ -51,7 +51,7 @@ it("a keepalive response lists every pending revocation, and its size stays boun
 });
 
 it("a named holder is still notified of a revocation after the claim is evicted and the state is restored from a snapshot", () => {
-  const b = new Bench({ rememberedClaimsPerSession: 1 });
+  const b = new TestMachine({ rememberedClaimsPerSession: 1 });
   const name = `as.${"0".repeat(40)}`;
   b.raiseVersion();
   b.open(name, { ttlMs: 60_000 });

@@ -7,7 +7,7 @@ import { imageOf } from "../../../src/core/locks/snapshot/image.ts";
 import { ImageReader } from "../../../src/core/locks/snapshot/image-reader.ts";
 import { heapUsed } from "../../support/garbage.ts";
 import { check } from "../../support/prop.ts";
-import { Bench } from "./bench.ts";
+import { TestMachine } from "./test-machine.ts";
 
 describe("heap usage per packed row", () => {
   /**
@@ -23,15 +23,15 @@ describe("heap usage per packed row", () => {
   }
 
   /** Creates a lock machine with sessions `s0` to `s9`. */
-  function benchOfTen(): Bench {
-    const b = new Bench({ claimsPerSession: 100_000 }, true, { idleEntries: 0 });
+  function machineOfTen(): TestMachine {
+    const b = new TestMachine({ claimsPerSession: 100_000 }, true, { idleEntries: 0 });
     b.checksEach = false;
     for (let i = 0; i < 10; i++) b.open(`s${i}`, { ttlMs: 60_000 });
     return b;
   }
 
   it("stays under 250 bytes for a hold, even when sessions acquire in interleaved order", () => {
-    const b = benchOfTen();
+    const b = machineOfTen();
     const each = bytesEach(50_000, (i) => {
       b.acquire(`s${i % 10}`, `claim-${i}`, { lock: `lock-${i}` });
       b.log.length = 0;
@@ -42,7 +42,7 @@ describe("heap usage per packed row", () => {
   });
 
   it("stays under 250 bytes for an ended claim", () => {
-    const b = benchOfTen();
+    const b = machineOfTen();
     const each = bytesEach(10_000, (i) => {
       b.acquire(`s${i % 10}`, `claim-${i}`, { lock: `lock-${i}` });
       b.release(`s${i % 10}`, `claim-${i}`);
@@ -54,7 +54,7 @@ describe("heap usage per packed row", () => {
   });
 
   it("stays under 250 bytes for a rejection that lists eight holders", () => {
-    const b = benchOfTen();
+    const b = machineOfTen();
     for (let i = 0; i < 8; i++) b.acquire(`s${i}`, `h${i}`, { mode: "shared" });
     const each = bytesEach(10_000, (i) => {
       b.acquire(`s${i % 10}`, `claim-${i}`, {});
@@ -66,7 +66,7 @@ describe("heap usage per packed row", () => {
   });
 
   it("stays under 250 bytes for an already-held rejection", () => {
-    const b = benchOfTen();
+    const b = machineOfTen();
     for (let i = 0; i < 10; i++) b.acquire(`s${i}`, `h${i}`, { lock: `l${i}`, owner: "o" });
     const each = bytesEach(10_000, (i) => {
       b.acquire(`s${i % 10}`, `claim-${i}`, { lock: `l${i % 10}`, owner: "o" });
@@ -79,7 +79,7 @@ describe("heap usage per packed row", () => {
 });
 
 it("rejected claims share one record per blocking holder, even after a restore from a state image", () => {
-  const b = new Bench();
+  const b = new TestMachine();
   b.checksEach = false;
   for (const id of ["s", "t"]) b.open(id, { ttlMs: 60_000 });
   for (let i = 0; i < 8; i++) b.acquire("s", `h${i}`, { mode: "shared" });

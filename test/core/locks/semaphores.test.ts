@@ -1,17 +1,17 @@
 /** Tests semaphores (Guarantees §5), with one test per rule. */
 import { describe, expect, it } from "vitest";
 import type { LiveSemaphore } from "../../../src/core/locks/records.ts";
-import { Bench } from "./bench.ts";
+import { TestMachine } from "./test-machine.ts";
 
-function bench(settings: ConstructorParameters<typeof Bench>[0] = {}): Bench {
-  const b = new Bench(settings);
+function machine(settings: ConstructorParameters<typeof TestMachine>[0] = {}): TestMachine {
+  const b = new TestMachine(settings);
   for (const id of ["s", "t", "u"]) b.open(id, { ttlMs: 60_000 });
   return b;
 }
 
 const pool = { semaphore: "p", waitMs: 60_000 } as const;
 
-function used({ state }: Bench): {
+function used({ state }: TestMachine): {
   readonly capacity: number;
   readonly held: number;
   readonly cooling: number;
@@ -22,7 +22,7 @@ function used({ state }: Bench): {
 
 describe("a semaphore", () => {
   it("stores its capacity in the cluster, so an acquire need not specify it", () => {
-    const b = bench();
+    const b = machine();
 
     expect(b.semaphore("p", 3)).toMatchObject({ kind: "semaphore", created: true });
     expect(b.acquire("s", "c", pool)).toMatchObject({ claim: { state: "held" } });
@@ -30,7 +30,7 @@ describe("a semaphore", () => {
   });
 
   it("created by an acquire with a capacity exists only while it is in use", () => {
-    const b = bench();
+    const b = machine();
     b.acquire("s", "c", { ...pool, capacity: 2 });
     expect(used(b)).toEqual({ capacity: 2, held: 1, cooling: 0 });
     b.release("s", "c");
@@ -40,7 +40,7 @@ describe("a semaphore", () => {
   });
 
   it("accepts an acquire's capacity only if it matches the existing capacity", () => {
-    const b = bench();
+    const b = machine();
     b.semaphore("p", 3);
 
     expect(b.acquire("s", "c", { ...pool, capacity: 4 })).toMatchObject({
@@ -51,7 +51,7 @@ describe("a semaphore", () => {
   });
 
   it("created explicitly persists until deleted, even while unused", () => {
-    const b = bench();
+    const b = machine();
     b.semaphore("p", 1);
     b.advance(86_400_000);
     expect(b.state.resources.get("p")).toBeDefined();
@@ -61,7 +61,7 @@ describe("a semaphore", () => {
   });
 
   it("cannot be deleted while it has holders or waiters", () => {
-    const b = bench();
+    const b = machine();
     b.semaphore("p", 1);
     b.acquire("s", "c", pool);
     b.acquire("t", "d", pool);
@@ -73,7 +73,7 @@ describe("a semaphore", () => {
   });
 
   it("created by an acquire becomes persistent once its capacity is set explicitly", () => {
-    const b = bench();
+    const b = machine();
     b.acquire("s", "c", { ...pool, capacity: 2 });
     expect(b.semaphore("p", 2)).toMatchObject({ created: false });
     b.release("s", "c");
@@ -82,7 +82,7 @@ describe("a semaphore", () => {
   });
 
   it("cannot be created explicitly beyond the `semaphores` limit", () => {
-    const b = bench({ semaphores: 2 });
+    const b = machine({ semaphores: 2 });
     b.semaphore("p", 1);
     b.semaphore("q", 1);
 
@@ -95,7 +95,7 @@ describe("a semaphore", () => {
 
 describe("permits", () => {
   it("are granted all or nothing", () => {
-    const b = bench();
+    const b = machine();
     b.semaphore("p", 3);
     b.acquire("s", "c", { ...pool, permits: 2 });
     b.acquire("t", "d", { semaphore: "p", permits: 2 });
@@ -105,7 +105,7 @@ describe("permits", () => {
   });
 
   it("in excess of the capacity are rejected immediately", () => {
-    const b = bench();
+    const b = machine();
     b.semaphore("p", 3);
 
     expect(b.acquire("s", "c", { ...pool, permits: 4 })).toEqual({
@@ -120,7 +120,7 @@ describe("permits", () => {
   });
 
   it("are granted in FIFO order, so a small request never bypasses a large one", () => {
-    const b = bench();
+    const b = machine();
     b.semaphore("p", 3);
     b.acquire("s", "c", { ...pool, permits: 2 });
     b.acquire("t", "big", { ...pool, permits: 3 });
@@ -134,7 +134,7 @@ describe("permits", () => {
   });
 
   it("are regranted in the releasing entry to as many waiters as possible", () => {
-    const b = bench();
+    const b = machine();
     b.semaphore("p", 4);
     b.acquire("s", "c", { ...pool, permits: 4 });
     for (const [i, permits] of [2, 1, 2, 1].entries()) b.acquire("t", `w${i}`, { ...pool, permits });
@@ -149,7 +149,7 @@ describe("permits", () => {
   });
 
   it("are freed when their session expires", () => {
-    const b = bench();
+    const b = machine();
     b.semaphore("p", 2);
     b.open("dead", { ttlMs: 6_000, lockDelayMs: 0 });
     b.acquire("dead", "c", { ...pool, permits: 2 });
@@ -161,7 +161,7 @@ describe("permits", () => {
   });
 
   it("cannot be released twice or by another session", () => {
-    const b = bench();
+    const b = machine();
     b.semaphore("p", 2);
     b.acquire("s", "c", pool);
     b.acquire("t", "d", pool);
@@ -173,7 +173,7 @@ describe("permits", () => {
   });
 
   it("granted to one claim share a single fencing token, and the next claim gets a new token", () => {
-    const b = bench();
+    const b = machine();
     b.semaphore("p", 5);
     b.acquire("s", "c", { ...pool, permits: 3 });
     b.acquire("s", "d", pool);
@@ -182,7 +182,7 @@ describe("permits", () => {
   });
 
   it("cannot be requested again under the same claim ID with a different count", () => {
-    const b = bench();
+    const b = machine();
     b.semaphore("p", 5);
     b.acquire("s", "c", { ...pool, permits: 3 });
 
@@ -194,8 +194,8 @@ describe("permits", () => {
 });
 
 describe("shrinking a claim", () => {
-  function held(): Bench {
-    const b = bench();
+  function held(): TestMachine {
+    const b = machine();
     b.semaphore("p", 3);
     b.acquire("s", "c", { ...pool, permits: 3 });
     b.acquire("t", "d", { ...pool, permits: 2 });
@@ -244,7 +244,7 @@ describe("shrinking a claim", () => {
 
 describe("resizing a semaphore", () => {
   it("to a higher capacity grants permits in the same entry to the waiters that now fit", () => {
-    const b = bench();
+    const b = machine();
     b.semaphore("p", 1);
     b.acquire("s", "c", pool);
     for (let i = 0; i < 3; i++) b.acquire("t", `w${i}`, pool);
@@ -254,7 +254,7 @@ describe("resizing a semaphore", () => {
   });
 
   it("below its usage revokes nothing, and blocks waiters until enough permits are released", () => {
-    const b = bench();
+    const b = machine();
     b.semaphore("p", 3);
     for (let i = 0; i < 3; i++) b.acquire("s", `c${i}`, pool);
     b.acquire("t", "d", pool);
@@ -269,7 +269,7 @@ describe("resizing a semaphore", () => {
   });
 
   it("to a lower capacity ends oversized waiting claims, and grants permits to the waiters behind them", () => {
-    const b = bench();
+    const b = machine();
     b.semaphore("p", 4);
     b.acquire("s", "c", pool);
     b.acquire("t", "big", { ...pool, permits: 4 });
@@ -285,7 +285,7 @@ describe("resizing a semaphore", () => {
   });
 
   it("to zero blocks all acquires but keeps the semaphore", () => {
-    const b = bench();
+    const b = machine();
     b.semaphore("p", 0);
 
     expect(b.acquire("s", "c", pool)).toMatchObject({ kind: "exceeds-capacity", capacity: 0 });
@@ -294,8 +294,8 @@ describe("resizing a semaphore", () => {
 });
 
 describe("lock-delay on a semaphore", () => {
-  function lost(lockDelayMs: number): Bench {
-    const b = bench();
+  function lost(lockDelayMs: number): TestMachine {
+    const b = machine();
     b.semaphore("p", 3);
     b.open("dead", { ttlMs: 6_000, lockDelayMs });
     b.acquire("dead", "c", { ...pool, permits: 2 });
@@ -323,7 +323,7 @@ describe("lock-delay on a semaphore", () => {
   });
 
   it("covers only the permits that a shrunk claim kept", () => {
-    const b = bench();
+    const b = machine();
     b.semaphore("p", 3);
     b.open("dead", { ttlMs: 6_000, lockDelayMs: 2_000 });
     b.acquire("dead", "c", { ...pool, permits: 3 });
@@ -345,7 +345,7 @@ describe("lock-delay on a semaphore", () => {
   });
 
   it("does not apply after a clean close", () => {
-    const b = bench();
+    const b = machine();
     b.acquire("s", "c", { ...pool, capacity: 1 });
     b.close("s");
 
@@ -355,7 +355,7 @@ describe("lock-delay on a semaphore", () => {
 
 describe("a resource name", () => {
   it("belongs to either a lock or a semaphore while it has state, and can be reused afterward", () => {
-    const b = bench();
+    const b = machine();
     b.acquire("s", "lock", { lock: "p" });
     expect(b.acquire("s", "c", { ...pool, capacity: 1 })).toEqual({
       kind: "kind-mismatch",
@@ -375,7 +375,7 @@ describe("a resource name", () => {
   });
 
   it("can be reused once its holder has expired, even before the sweep", () => {
-    const b = bench({ sweepBudget: 1 });
+    const b = machine({ sweepBudget: 1 });
     b.open("dead", { ttlMs: 6_000, lockDelayMs: 0 });
     for (let i = 0; i < 5; i++) b.acquire("dead", `other${i}`, { lock: `other${i}` });
     b.acquire("dead", "lock", { lock: "p" });
@@ -385,7 +385,7 @@ describe("a resource name", () => {
   });
 
   it("is not kept in use by an expired holder, even before the sweep", () => {
-    const b = bench({ sweepBudget: 1 });
+    const b = machine({ sweepBudget: 1 });
     b.semaphore("p", 1);
     // The first two sessions' deadlines use up the sweep budget.
     for (const id of ["a", "b", "z"]) b.open(id, { ttlMs: 6_000, lockDelayMs: 0 });

@@ -1,19 +1,19 @@
 /** Tests shared mode and its lock-delay (Guarantees §4), with one test per rule. */
 import { describe, expect, it } from "vitest";
-import { Bench } from "./bench.ts";
+import { TestMachine } from "./test-machine.ts";
 
 const reader = { mode: "shared", waitMs: 60_000 } as const;
 const writer = { mode: "exclusive", waitMs: 60_000 } as const;
 
-function bench(): Bench {
-  const b = new Bench();
+function machine(): TestMachine {
+  const b = new TestMachine();
   for (const id of ["s", "t", "u"]) b.open(id, { ttlMs: 60_000 });
   return b;
 }
 
 describe("shared mode", () => {
   it("allows several concurrent holders, each with its own fencing token", () => {
-    const b = bench();
+    const b = machine();
     for (const [i, session] of ["s", "t", "u"].entries()) b.acquire(session, `r${i}`, reader);
 
     expect([b.stateOf("r0"), b.stateOf("r1"), b.stateOf("r2")]).toEqual(["held", "held", "held"]);
@@ -21,7 +21,7 @@ describe("shared mode", () => {
   });
 
   it("conflicts with exclusive mode in both directions, and the rejection identifies the holder", () => {
-    const b = bench();
+    const b = machine();
     b.acquire("s", "r", reader);
     b.acquire("t", "w");
     expect(b.claim("w").end?.rejection).toMatchObject({ reason: "held", blockedBy: [{ claimId: "r" }] });
@@ -33,7 +33,7 @@ describe("shared mode", () => {
   });
 
   it("does not starve writers, because a new reader queues behind a waiting writer", () => {
-    const b = bench();
+    const b = machine();
     b.acquire("s", "r1", reader);
     b.acquire("t", "w", writer);
     b.acquire("u", "r2", reader);
@@ -49,7 +49,7 @@ describe("shared mode", () => {
   });
 
   it("does not starve readers, because all readers ahead of the next writer are granted together", () => {
-    const b = bench();
+    const b = machine();
     b.acquire("s", "w1", writer);
     for (let i = 0; i < 50; i++) b.acquire("t", `r${i}`, reader);
     b.acquire("u", "w2", writer);
@@ -63,7 +63,7 @@ describe("shared mode", () => {
   });
 
   it("grants the lock to queued readers as soon as the writer ahead times out", () => {
-    const b = bench();
+    const b = machine();
     b.acquire("s", "r1", reader);
     b.acquire("t", "w", { mode: "exclusive", waitMs: 1_000 });
     b.acquire("u", "r2", reader);
@@ -73,7 +73,7 @@ describe("shared mode", () => {
   });
 
   it("grants the lock to a waiting writer only after the last reader releases it", () => {
-    const b = bench();
+    const b = machine();
     b.acquire("s", "r1", reader);
     b.acquire("u", "r2", reader);
     b.acquire("t", "w", writer);
@@ -85,7 +85,7 @@ describe("shared mode", () => {
   });
 
   it("is part of the request, so reusing a claim ID with another mode is a conflict", () => {
-    const b = bench();
+    const b = machine();
     b.acquire("s", "c", { mode: "shared" });
 
     expect(b.acquire("s", "c", { mode: "exclusive" })).toEqual({ kind: "claim-conflict", forgotten: false });
@@ -96,7 +96,7 @@ describe("shared mode", () => {
   });
 
   it("counts its waiters toward waitersPerName", () => {
-    const b = new Bench({ waitersPerName: 1 });
+    const b = new TestMachine({ waitersPerName: 1 });
     b.open("s", { ttlMs: 60_000 });
     b.acquire("s", "w", writer);
     b.acquire("s", "r1", reader);
@@ -106,8 +106,8 @@ describe("shared mode", () => {
 });
 
 describe("lock-delay after a lost shared hold", () => {
-  function lostReader(): Bench {
-    const b = bench();
+  function lostReader(): TestMachine {
+    const b = machine();
     b.open("dead", { ttlMs: 6_000, lockDelayMs: 2_000 });
     b.acquire("dead", "r", reader);
     b.advance(6_000);
@@ -139,7 +139,7 @@ describe("lock-delay after a lost shared hold", () => {
   });
 
   it("lasts until the longest delay ends if several shared holds were lost", () => {
-    const b = bench();
+    const b = machine();
     for (const [id, lockDelayMs] of [
       ["d1", 3_000],
       ["d2", 1_000],

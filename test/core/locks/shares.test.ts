@@ -1,9 +1,9 @@
 /** Tests per-token quotas (Guarantees §10), which were added in lock machine version 4. */
 import { describe, expect, it } from "vitest";
-import { Bench } from "./bench.ts";
+import { TestMachine } from "./test-machine.ts";
 
-function bench(settings = {}): Bench {
-  const b = new Bench(settings);
+function machine(settings = {}): TestMachine {
+  const b = new TestMachine(settings);
   b.raiseVersion();
   return b;
 }
@@ -12,7 +12,7 @@ const day = { ttlMs: 86_400_000 };
 
 describe("a token's sessions", () => {
   it("are limited to 90% of the cluster limit, leaving capacity for other callers", () => {
-    const b = bench({ sessions: 10 });
+    const b = machine({ sessions: 10 });
     const greedy = { ...day, realm: b.token("greedy") };
 
     const opened = Array.from({ length: 11 }, (_, i) => b.open(`g${i}`, greedy));
@@ -25,7 +25,7 @@ describe("a token's sessions", () => {
   });
 
   it("can have their own limit, which is adjustable and removable at any time", () => {
-    const b = bench();
+    const b = machine();
     const realm = b.token("ci", { sessionsMax: 1 });
     b.open("one", { realm });
     const rejected = b.open("two", { realm });
@@ -41,7 +41,7 @@ describe("a token's sessions", () => {
   });
 
   it("stop counting toward the limit once they expire, even before the sweep", () => {
-    const b = bench({ sweepBudget: 1 });
+    const b = machine({ sweepBudget: 1 });
     const realm = b.token("ci", { sessionsMax: 3 });
     for (const id of ["a", "b", "c"]) b.open(id, { realm });
     b.time += 60_000;
@@ -50,7 +50,7 @@ describe("a token's sessions", () => {
   });
 
   it("cannot be opened after the token is deleted, and do not count toward a new token of the same name", () => {
-    const b = bench({ sessions: 10 });
+    const b = machine({ sessions: 10 });
     const realm = b.token("ci");
     b.open("old", { ...day, realm });
     b.do({ kind: "delete-token", name: "ci" });
@@ -66,7 +66,7 @@ describe("a token's sessions", () => {
 
 describe("a token's claims", () => {
   it("are limited to 90% of the cluster limit, counting held and waiting claims across all its sessions", () => {
-    const b = bench({ claims: 10, claimsPerSession: 10 });
+    const b = machine({ claims: 10, claimsPerSession: 10 });
     const realm = b.token("greedy");
     for (const id of ["a", "b"]) b.open(id, { realm });
     b.open("o");
@@ -81,7 +81,7 @@ describe("a token's claims", () => {
   });
 
   it("include the barriers of ended holds, so short holds cannot exhaust the cluster's capacity", () => {
-    const b = bench();
+    const b = machine();
     const realm = b.token("ci", { claimsMax: 1 });
     b.open("a", { ttlMs: 60_000, realm });
     b.acquire("a", "short", { lock: "x", maxHoldMs: 1 });
@@ -98,7 +98,7 @@ describe("a token's claims", () => {
 });
 
 it("all Redis keys share one claim quota, equal to the quota of a single token", () => {
-  const b = bench({ claims: 10, claimsPerSession: 10 });
+  const b = machine({ claims: 10, claimsPerSession: 10 });
   b.open("s", { realm: b.token("ci") });
   const key = (name: string) => ({ name, seen: 0, effect: "new", value: [], leaseMs: undefined }) as const;
   const keys = Array.from({ length: 9 }, (_, i) => key(`k${i}`));
@@ -110,7 +110,7 @@ it("all Redis keys share one claim quota, equal to the quota of a single token",
 });
 
 it("a token's usage record is dropped when its usage reaches zero, so deleted tokens use no memory", () => {
-  const b = bench();
+  const b = machine();
   const realm = b.token("ci");
   b.open("a", { realm });
   b.acquire("a", "c");

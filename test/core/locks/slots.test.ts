@@ -4,10 +4,10 @@
  */
 import { expect, it } from "vitest";
 import { FreeSlots } from "../../../src/core/locks/free-slots.ts";
-import { Bench } from "./bench.ts";
+import { TestMachine } from "./test-machine.ts";
 
-function bench(capacity: number): Bench {
-  const b = new Bench({ lockDelayMs: 1_000 });
+function machine(capacity: number): TestMachine {
+  const b = new TestMachine({ lockDelayMs: 1_000 });
   b.raiseVersion();
   b.open("s", { ttlMs: 60_000 });
   b.open("t", { ttlMs: 10_000 });
@@ -20,13 +20,13 @@ const numbered = (permits: number) => ({
   waitMs: 60_000,
 });
 
-function slots(b: Bench, id: string): readonly number[] | undefined {
+function slots(b: TestMachine, id: string): readonly number[] | undefined {
   const [claimed] = b.claim(id).resources;
   return claimed?.mode === "permits" ? claimed.slots : undefined;
 }
 
 it("a semaphore assigns the lowest free slots, even alongside claims without slots", () => {
-  const b = bench(5);
+  const b = machine(5);
   b.acquire("s", "a", numbered(2));
   b.acquire("s", "plain", { semaphore: "phones", permits: 1 });
   b.acquire("s", "b", numbered(2));
@@ -39,7 +39,7 @@ it("a semaphore assigns the lowest free slots, even alongside claims without slo
 });
 
 it("a lost slot stays unavailable until its permit's lock-delay ends", () => {
-  const b = bench(2);
+  const b = machine(2);
   b.acquire("t", "gone", numbered(1));
   b.advance(10_000);
   b.acquire("s", "first", numbered(1));
@@ -52,7 +52,7 @@ it("a lost slot stays unavailable until its permit's lock-delay ends", () => {
 });
 
 it("a shrunk hold keeps its lowest slots, and holds keep their slots when the capacity drops", () => {
-  const b = bench(4);
+  const b = machine(4);
   b.acquire("s", "a", numbered(3));
   b.acquire("s", "b", numbered(1));
   b.shrink("s", "a", 1);

@@ -3,12 +3,12 @@
  * tracked total against the records after every entry.
  */
 import { expect, it } from "vitest";
-import { Bench } from "./bench.ts";
+import { TestMachine } from "./test-machine.ts";
 
 const metadata = [["url", "http://x"]] as const;
 
 it("textLength counts only the strings of live sessions and claims", () => {
-  const b = new Bench();
+  const b = new TestMachine();
   b.raiseVersion();
   const lengths = [b.state.textLength];
   const record = (): unknown => lengths.push(b.state.textLength);
@@ -38,7 +38,7 @@ it("textLength counts only the strings of live sessions and claims", () => {
 
 it("from version 4, an ended claim keeps neither its own metadata nor that of its blockers", () => {
   const keptIn = (isNewest: boolean): readonly unknown[] => {
-    const b = new Bench();
+    const b = new TestMachine();
     if (isNewest) b.raiseVersion();
     b.open("s");
     b.acquire("s", "c", { metadata });

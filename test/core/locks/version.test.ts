@@ -9,72 +9,72 @@ import { apply, NewerVersionError } from "../../../src/core/locks/machine.ts";
 import { stateHash } from "../../../src/core/locks/snapshot/hash.ts";
 import { imageOf } from "../../../src/core/locks/snapshot/image.ts";
 import { ImageReader } from "../../../src/core/locks/snapshot/image-reader.ts";
-import { Bench } from "./bench.ts";
+import { TestMachine } from "./test-machine.ts";
 
-function raise(bench: Bench, version: number, known: number): void {
-  const { revision, now } = bench.state;
+function raise(machine: TestMachine, version: number, known: number): void {
+  const { revision, now } = machine.state;
   apply(
-    bench.state,
+    machine.state,
     { index: revision + 1, time: now, command: { kind: "raise-version", wallMs: 0, version } },
     known,
   );
 }
 
 it("the lock machine version never decreases and is part of the state hash", () => {
-  const bench = new Bench();
-  const same = new Bench();
-  raise(bench, 3, 3);
+  const machine = new TestMachine();
+  const same = new TestMachine();
+  raise(machine, 3, 3);
   same.do({ kind: "advance-time" });
   // An earlier leader proposed a lower version.
-  raise(bench, 2, 3);
+  raise(machine, 2, 3);
   same.do({ kind: "advance-time" });
-  const { version } = bench.state;
-  const hash = stateHash(bench.state);
+  const { version } = machine.state;
+  const hash = stateHash(machine.state);
 
-  bench.state.version = 1;
-  bench.state.wallMs = same.state.wallMs;
+  machine.state.version = 1;
+  machine.state.wallMs = same.state.wallMs;
 
   expect(version).toBe(3);
-  expect(stateHash(bench.state)).toBe(stateHash(same.state));
+  expect(stateHash(machine.state)).toBe(stateHash(same.state));
   expect(hash).not.toBe(stateHash(same.state));
 });
 
 it("raising to an unsupported version throws and leaves the state unchanged", () => {
-  const bench = new Bench();
-  const before = stateHash(bench.state);
+  const machine = new TestMachine();
+  const before = stateHash(machine.state);
 
-  expect(() => raise(bench, 2, 1)).toThrow(NewerVersionError);
+  expect(() => raise(machine, 2, 1)).toThrow(NewerVersionError);
 
-  expect(stateHash(bench.state)).toBe(before);
-  expect(bench.state.version).toBe(1);
+  expect(stateHash(machine.state)).toBe(before);
+  expect(machine.state.version).toBe(1);
 });
 
 it("a membership change starts a grace period in version 2, but not in version 3 or later", () => {
   const termStartAfter = (version: number): number => {
-    const bench = new Bench();
-    bench.state.version = version;
-    bench.advance(5_000);
-    const { revision, now } = bench.state;
-    apply(bench.state, { index: revision + 1, time: now, command: undefined, isConfiguration: true });
-    return bench.state.termStart - now;
+    const machine = new TestMachine();
+    machine.state.version = version;
+    machine.advance(5_000);
+    const { revision, now } = machine.state;
+    apply(machine.state, { index: revision + 1, time: now, command: undefined, isConfiguration: true });
+    return machine.state.termStart - now;
   };
 
   expect([termStartAfter(2), termStartAfter(3) < 0]).toEqual([0, true]);
 });
 
 it("tokens are stored in snapshots and are part of the state hash", () => {
-  const bench = new Bench();
-  bench.state.version = 3;
-  const empty = stateHash(bench.state);
+  const machine = new TestMachine();
+  machine.state.version = 3;
+  const empty = stateHash(machine.state);
   const expiresWallMs = 1_800_000_000_000;
   const fields = { kind: "set-token", name: "ci", isNewSecret: false, expiresWallMs } as const;
   const set = { ...fields, grants: [["ci/", "acquire"]] } as const;
-  const created = bench.do({ ...set, hash: "a".repeat(64) });
-  const kept = bench.do({ ...set, hash: "b".repeat(64), grants: [["*", "read"]] });
-  const conflict = bench.do({ ...set, name: "other", hash: "a".repeat(64) });
+  const created = machine.do({ ...set, hash: "a".repeat(64) });
+  const kept = machine.do({ ...set, hash: "b".repeat(64), grants: [["*", "read"]] });
+  const conflict = machine.do({ ...set, name: "other", hash: "a".repeat(64) });
   const reader = new ImageReader();
   reader.begin(3);
-  for (const record of imageOf(bench.state)) {
+  for (const record of imageOf(machine.state)) {
     const bytes = encodeImageRecord(record).slice();
     reader.add(decodeImageRecord(new Source(bytes)));
   }
@@ -85,9 +85,9 @@ it("tokens are stored in snapshots and are part of the state hash", () => {
     { created: false, token: { hash: "a".repeat(64) } },
   ]);
   expect(conflict).toEqual({ kind: "token-conflict", name: "ci" });
-  expect(copy.tokens).toEqual(bench.state.tokens);
-  expect(stateHash(copy)).toBe(stateHash(bench.state));
-  expect(bench.do({ kind: "delete-token", name: "ci" })).toEqual({ kind: "token-deleted", name: "ci" });
-  expect(stateHash(bench.state)).not.toBe(empty);
-  expect(bench.state.tokens.size).toBe(0);
+  expect(copy.tokens).toEqual(machine.state.tokens);
+  expect(stateHash(copy)).toBe(stateHash(machine.state));
+  expect(machine.do({ kind: "delete-token", name: "ci" })).toEqual({ kind: "token-deleted", name: "ci" });
+  expect(stateHash(machine.state)).not.toBe(empty);
+  expect(machine.state.tokens.size).toBe(0);
 });

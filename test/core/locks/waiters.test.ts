@@ -5,7 +5,7 @@
 import { expect, it } from "vitest";
 import type { ResourceRequest } from "../../../src/core/locks/commands.ts";
 import type { Claim } from "../../../src/core/locks/records.ts";
-import { Bench } from "./bench.ts";
+import { TestMachine } from "./test-machine.ts";
 
 const hour = { waitMs: 3_600_000 } as const;
 const shared = Array.from(
@@ -48,14 +48,14 @@ const entries = {
   "cancelling the oldest wait": (b) => b.release("s", "w0"),
   "a wait timeout": (b) => b.advance(1_000),
   "killing a session": (b) => b.kill("t"),
-} satisfies Readonly<Record<string, (b: Bench, wanted: readonly ResourceRequest[]) => unknown>>;
+} satisfies Readonly<Record<string, (b: TestMachine, wanted: readonly ResourceRequest[]) => unknown>>;
 
 function readsOf(
-  act: (b: Bench, wanted: readonly ResourceRequest[]) => unknown,
+  act: (b: TestMachine, wanted: readonly ResourceRequest[]) => unknown,
   blocked: ResourceRequest,
   size: number,
 ): number {
-  const b = new Bench({ claimsPerSession: 10_000 }, true, { idleEntries: Infinity });
+  const b = new TestMachine({ claimsPerSession: 10_000 }, true, { idleEntries: Infinity });
   b.raiseVersion();
   for (const id of ["s", "t"]) b.open(id, { ttlMs: 60_000, lockDelayMs: 0 });
   b.checksEach = false;
@@ -81,7 +81,7 @@ for (const [name, act] of Object.entries(entries))
   });
 
 it("a session's claims with `beside` scan the lock's other shared holders only the first time", () => {
-  const b = new Bench({}, true, { idleEntries: Infinity });
+  const b = new TestMachine({}, true, { idleEntries: Infinity });
   b.raiseVersion();
   for (const id of ["s", "t"]) b.open(id, { ttlMs: 60_000 });
   for (let i = 0; i < 100; i++) b.acquire("t", `r${i}`, { lock: "dir", mode: "shared" });

@@ -3,42 +3,45 @@ import { describe, expect, it } from "vitest";
 import type { Outcome } from "../../../src/core/locks/outcomes.ts";
 import { AppliedCounts, type AppliedEntryId } from "../../../src/server/metrics/applied.ts";
 import { Distribution } from "../../../src/server/metrics/distribution.ts";
-import { Bench } from "../../core/locks/bench.ts";
+import { TestMachine } from "../../core/locks/test-machine.ts";
 
 /**
  * A lock machine whose entries are counted as they are applied. Entries are in term 1 unless the test sets
  * `term`.
  */
 class CountedMachine {
-  readonly bench = new Bench({ electionTimeoutMaxMs: 500 });
+  readonly machine = new TestMachine({ electionTimeoutMaxMs: 500 });
   readonly waits = new Distribution([1, 10]);
   readonly holds = new Distribution([1, 10]);
   readonly counts = new AppliedCounts(this.waits, this.holds);
   term = 1;
 
   constructor() {
-    this.counts.recordStart({ index: this.bench.state.revision, term: 1 }, this.bench.state.sessions.size);
+    this.counts.recordStart(
+      { index: this.machine.state.revision, term: 1 },
+      this.machine.state.sessions.size,
+    );
   }
 
-  run(act: (bench: Bench) => Outcome): Outcome {
-    const outcome = act(this.bench);
-    const { state, changes } = this.bench;
+  run(act: (machine: TestMachine) => Outcome): Outcome {
+    const outcome = act(this.machine);
+    const { state, changes } = this.machine;
     this.counts.recordApplied(this.#position(), outcome, changes, state);
     return outcome;
   }
 
   /** Advances time without writing an entry. The next entry carries the new time. */
   advance(ms: number): void {
-    this.bench.time += ms;
+    this.machine.time += ms;
   }
 
   tick(ms: number): void {
     this.advance(ms);
-    this.run((bench) => bench.do({ kind: "advance-time" }));
+    this.run((machine) => machine.do({ kind: "advance-time" }));
   }
 
   #position(): AppliedEntryId {
-    return { index: this.bench.state.revision, term: this.term };
+    return { index: this.machine.state.revision, term: this.term };
   }
 }
 
@@ -57,8 +60,8 @@ function totalsOf(distribution: Distribution): readonly number[] {
 describe("session metrics", () => {
   it("exclude the internal sessions that hold Redis keys", () => {
     const counted = new CountedMachine();
-    counted.run((bench) =>
-      bench.do({
+    counted.run((machine) =>
+      machine.do({
         kind: "change-keys",
         keys: [{ name: "a", seen: 0, effect: "new", value: [], leaseMs: undefined }],
       }),
@@ -72,10 +75,10 @@ describe("session metrics", () => {
   it("count opened, closed, killed and expired sessions, including those without claims", () => {
     const counted = new CountedMachine();
     for (const id of ["closes", "is-killed", "expires", "lives"])
-      counted.run((bench) => bench.open(id, { ttlMs: id === "expires" ? 2_000 : 60_000 }));
+      counted.run((machine) => machine.open(id, { ttlMs: id === "expires" ? 2_000 : 60_000 }));
 
-    counted.run((bench) => bench.close("closes"));
-    counted.run((bench) => bench.kill("is-killed"));
+    counted.run((machine) => machine.close("closes"));
+    counted.run((machine) => machine.kill("is-killed"));
     counted.tick(3_000);
 
     expect(counted.counts.sessionsOpened).toBe(4);
@@ -84,13 +87,13 @@ describe("session metrics", () => {
 
   it("ignore duplicate commands, and count an expiry triggered by another session's close", () => {
     const counted = new CountedMachine();
-    counted.run((bench) => bench.open("s"));
-    counted.run((bench) => bench.open("s"));
-    counted.run((bench) => bench.open("short", { ttlMs: 2_000 }));
+    counted.run((machine) => machine.open("s"));
+    counted.run((machine) => machine.open("s"));
+    counted.run((machine) => machine.open("short", { ttlMs: 2_000 }));
     counted.advance(3_000);
-    counted.run((bench) => bench.close("s"));
-    counted.run((bench) => bench.close("s"));
-    counted.run((bench) => bench.kill("short"));
+    counted.run((machine) => machine.close("s"));
+    counted.run((machine) => machine.close("s"));
+    counted.run((machine) => machine.kill("short"));
 
     expect(counted.counts.sessionsOpened).toBe(2);
     expect(valuesOf(counted.counts.sessionsEnded)).toEqual({ closed: 1, expired: 1 });
@@ -100,17 +103,17 @@ describe("session metrics", () => {
 describe("claim metrics", () => {
   it("measure waits and holds in cluster time, and count one end reason per claim", () => {
     const counted = new CountedMachine();
-    for (const id of ["s", "t", "u"]) counted.run((bench) => bench.open(id, { ttlMs: 60_000 }));
-    counted.run((bench) => bench.acquire("s", "c1"));
-    counted.run((bench) => bench.acquire("t", "c2", { waitMs: 30_000 }));
-    counted.run((bench) => bench.acquire("u", "c3", { waitMs: 2_000 }));
-    counted.run((bench) => bench.acquire("u", "tried"));
-    counted.run((bench) => bench.acquire("u", "shared", { lock: "b", mode: "shared", maxHoldMs: 3_000 }));
+    for (const id of ["s", "t", "u"]) counted.run((machine) => machine.open(id, { ttlMs: 60_000 }));
+    counted.run((machine) => machine.acquire("s", "c1"));
+    counted.run((machine) => machine.acquire("t", "c2", { waitMs: 30_000 }));
+    counted.run((machine) => machine.acquire("u", "c3", { waitMs: 2_000 }));
+    counted.run((machine) => machine.acquire("u", "tried"));
+    counted.run((machine) => machine.acquire("u", "shared", { lock: "b", mode: "shared", maxHoldMs: 3_000 }));
     counted.tick(4_000);
     counted.advance(1_000);
-    counted.run((bench) => bench.release("s", "c1"));
+    counted.run((machine) => machine.release("s", "c1"));
     counted.tick(8_000);
-    counted.run((bench) => bench.close("t"));
+    counted.run((machine) => machine.close("t"));
 
     expect(valuesOf(counted.counts.granted)).toEqual({ exclusive: 2, shared: 1 });
     expect(valuesOf(counted.counts.waitsEnded)).toEqual({ refused: 1, "wait-timeout": 1 });
@@ -123,15 +126,15 @@ describe("claim metrics", () => {
 
   it("do not count a shrink as another grant, even in the entry that granted the claim", () => {
     const counted = new CountedMachine();
-    counted.run((bench) => bench.open("s", { ttlMs: 2_000, lockDelayMs: 0 }));
-    counted.run((bench) => bench.open("t", { ttlMs: 60_000 }));
+    counted.run((machine) => machine.open("s", { ttlMs: 2_000, lockDelayMs: 0 }));
+    counted.run((machine) => machine.open("t", { ttlMs: 60_000 }));
     const two = { semaphore: "sem", permits: 2, capacity: 2 };
-    counted.run((bench) => bench.acquire("s", "c1", two));
-    counted.run((bench) => bench.acquire("t", "c2", { ...two, waitMs: 30_000 }));
-    counted.run((bench) => bench.shrink("s", "c1", 1));
+    counted.run((machine) => machine.acquire("s", "c1", two));
+    counted.run((machine) => machine.acquire("t", "c2", { ...two, waitMs: 30_000 }));
+    counted.run((machine) => machine.shrink("s", "c1", 1));
     counted.advance(3_000);
 
-    const outcome = counted.run((bench) => bench.shrink("t", "c2", 1));
+    const outcome = counted.run((machine) => machine.shrink("t", "c2", 1));
 
     expect(outcome.kind).toBe("shrunk");
     expect(valuesOf(counted.counts.granted)).toEqual({ permits: 2 });
@@ -143,13 +146,13 @@ describe("claim metrics", () => {
 describe("log replay at startup", () => {
   it("is not counted in metrics, but replayed sessions and holds are counted when they later end", () => {
     const counted = new CountedMachine();
-    counted.counts.recordStart({ index: counted.bench.state.revision + 3, term: 1 }, 0);
-    counted.run((bench) => bench.open("s", { ttlMs: 2_000 }));
-    counted.run((bench) => bench.acquire("s", "c1"));
-    counted.run((bench) => bench.acquire("s", "c2", { lock: "b" }));
+    counted.counts.recordStart({ index: counted.machine.state.revision + 3, term: 1 }, 0);
+    counted.run((machine) => machine.open("s", { ttlMs: 2_000 }));
+    counted.run((machine) => machine.acquire("s", "c1"));
+    counted.run((machine) => machine.acquire("s", "c2", { lock: "b" }));
     expect(valuesOf(counted.counts.granted)).toEqual({});
 
-    counted.run((bench) => bench.release("s", "c1"));
+    counted.run((machine) => machine.release("s", "c1"));
     counted.tick(3_000);
 
     expect(counted.counts.sessionsOpened).toBe(0);
@@ -160,10 +163,10 @@ describe("log replay at startup", () => {
 
   it("does not suppress metrics for new entries that a later leader writes at the same indexes", () => {
     const counted = new CountedMachine();
-    counted.counts.recordStart({ index: counted.bench.state.revision + 100, term: 1 }, 0);
+    counted.counts.recordStart({ index: counted.machine.state.revision + 100, term: 1 }, 0);
     counted.term = 2;
 
-    counted.run((bench) => bench.open("s"));
+    counted.run((machine) => machine.open("s"));
 
     expect(counted.counts.sessionsOpened).toBe(1);
   });
@@ -172,12 +175,12 @@ describe("log replay at startup", () => {
 describe("installing a snapshot", () => {
   it("does not count sessions that ended in the skipped entries", () => {
     const counted = new CountedMachine();
-    for (const id of ["s", "t", "u"]) counted.run((bench) => bench.open(id, { ttlMs: 60_000 }));
-    counted.bench.close("s");
-    counted.bench.close("t");
-    counted.counts.recordInstalled(counted.bench.state.sessions.size);
+    for (const id of ["s", "t", "u"]) counted.run((machine) => machine.open(id, { ttlMs: 60_000 }));
+    counted.machine.close("s");
+    counted.machine.close("t");
+    counted.counts.recordInstalled(counted.machine.state.sessions.size);
 
-    counted.run((bench) => bench.close("u"));
+    counted.run((machine) => machine.close("u"));
 
     expect(valuesOf(counted.counts.sessionsEnded)).toEqual({ closed: 1 });
   });

@@ -2,9 +2,9 @@
 import { beforeEach, describe, expect, it, vi } from "vitest";
 import { present } from "../../../src/base/assert.ts";
 import { Attachments, UndeliveredGrants } from "../../../src/server/node/attachments.ts";
-import { Bench } from "../../core/locks/bench.ts";
+import { TestMachine } from "../../core/locks/test-machine.ts";
 
-let machine: Bench;
+let machine: TestMachine;
 let attachments: Attachments;
 const claim = () => present(machine.state.claims.get("w"), "the waiter");
 const view = () => ({ state: machine.state, clusterTimeMs: 0, revision: 0 });
@@ -17,7 +17,7 @@ function grant(): readonly string[] {
 }
 
 beforeEach(() => {
-  machine = new Bench();
+  machine = new TestMachine();
   attachments = new Attachments();
   attachments.startTerm([], 0);
   for (const session of ["other", "s"]) machine.open(session);

@@ -1,12 +1,12 @@
 /** Tests a node's in-memory history of recent claim changes. */
 import { describe, expect, it } from "vitest";
 import { type Change, Changes } from "../../../src/server/node/change-feed.ts";
-import { type AcquireOptions, Bench } from "../../core/locks/bench.ts";
+import { type AcquireOptions, TestMachine } from "../../core/locks/test-machine.ts";
 
 const largeBounds = { count: 1_000, bytes: 1_000_000 };
 
 /** A lock machine that records its changes. */
-class RecordingMachine extends Bench {
+class RecordingMachine extends TestMachine {
   readonly feed: Changes;
 
   constructor(bounds = largeBounds) {

@@ -1,7 +1,7 @@
 import { describe, expect, it } from "vitest";
 import { EventLog, endLogsPerSecondMax } from "../../../src/server/node/event-log.ts";
 import type { NodeEvent } from "../../../src/server/node/host.ts";
-import { Bench } from "../../core/locks/bench.ts";
+import { TestMachine } from "../../core/locks/test-machine.ts";
 
 class LogRecorder {
   readonly lines: [level: string, event: string, fields: Readonly<Record<string, unknown>>][] = [];
@@ -19,8 +19,11 @@ class LogRecorder {
   }
 
   /** Returns the lines logged for the most recently applied entry. */
-  ofEnds(bench: Bench, outcome = { kind: "done" } as ReturnType<Bench["do"]>): typeof this.lines {
-    this.log.recordApplied(bench.state.revision, outcome, bench.changes);
+  ofEnds(
+    machine: TestMachine,
+    outcome = { kind: "done" } as ReturnType<TestMachine["do"]>,
+  ): typeof this.lines {
+    this.log.recordApplied(machine.state.revision, outcome, machine.changes);
     return this.lines.splice(0);
   }
 }
@@ -82,65 +85,65 @@ describe("the event log", () => {
 
 describe("logging of involuntarily ended holds", () => {
   it("reports an expired session with its TTL and its claims", () => {
-    const bench = new Bench();
-    bench.open("s", { ttlMs: 7_000, label: "nightly" });
-    bench.open("t", { ttlMs: 60_000 });
-    bench.acquire("t", "c0", { lock: "x" });
-    for (let i = 1; i <= 7; i++) bench.acquire("s", `c${i}`, { lock: `l${i}` });
-    bench.acquire("s", "c8", { lock: "x", waitMs: 50_000, owner: "other" });
+    const machine = new TestMachine();
+    machine.open("s", { ttlMs: 7_000, label: "nightly" });
+    machine.open("t", { ttlMs: 60_000 });
+    machine.acquire("t", "c0", { lock: "x" });
+    for (let i = 1; i <= 7; i++) machine.acquire("s", `c${i}`, { lock: `l${i}` });
+    machine.acquire("s", "c8", { lock: "x", waitMs: 50_000, owner: "other" });
     const recorder = new LogRecorder();
-    expect(recorder.ofEnds(bench)).toEqual([]);
-    bench.advance(30_000);
-    const fields = { session: bench.session("s").ref, label: "nightly", held: 7, waiting: 1, ttlMs: 7_000 };
-    const [line, ...others] = recorder.ofEnds(bench);
+    expect(recorder.ofEnds(machine)).toEqual([]);
+    machine.advance(30_000);
+    const fields = { session: machine.session("s").ref, label: "nightly", held: 7, waiting: 1, ttlMs: 7_000 };
+    const [line, ...others] = recorder.ofEnds(machine);
     expect(line).toEqual(["warn", "session-expired", { ...fields, names: expect.any(Array) }]);
     expect(line?.[2].names).toHaveLength(5);
     expect(others).toEqual([]);
   });
 
   it("reports a killed session once, with the reason, even if the session held no locks", () => {
-    const bench = new Bench();
-    bench.open("s");
+    const machine = new TestMachine();
+    machine.open("s");
     const recorder = new LogRecorder();
-    const session = { session: bench.session("s").ref, label: "s" };
+    const session = { session: machine.session("s").ref, label: "s" };
     const killed = ["warn", "session-killed", { ...session, held: 0, waiting: 0, names: [], why: "a test" }];
-    expect(recorder.ofEnds(bench, bench.kill("s"))).toEqual([killed]);
-    expect(recorder.ofEnds(bench, bench.kill("s"))).toEqual([]);
+    expect(recorder.ofEnds(machine, machine.kill("s"))).toEqual([killed]);
+    expect(recorder.ofEnds(machine, machine.kill("s"))).toEqual([]);
     const holderGone = ["warn", "holder-gone", { ...session, why: "a test" }];
-    expect(recorder.ofEnds(bench, bench.kill("s", true))).toEqual([holderGone]);
+    expect(recorder.ofEnds(machine, machine.kill("s", true))).toEqual([holderGone]);
   });
 
   it("reports a hold that reached its max-hold limit", () => {
-    const bench = new Bench();
-    bench.open("s", { ttlMs: 60_000 });
-    bench.acquire("s", "c", { lock: "x", maxHoldMs: 2_000 });
-    bench.advance(2_500);
-    const fields = { session: bench.session("s").ref, label: "s", claim: "c", names: ["x"], heldMs: 2_000 };
-    expect(new LogRecorder().ofEnds(bench)).toEqual([["warn", "max-hold", fields]]);
+    const machine = new TestMachine();
+    machine.open("s", { ttlMs: 60_000 });
+    machine.acquire("s", "c", { lock: "x", maxHoldMs: 2_000 });
+    machine.advance(2_500);
+    const fields = { session: machine.session("s").ref, label: "s", claim: "c", names: ["x"], heldMs: 2_000 };
+    expect(new LogRecorder().ofEnds(machine)).toEqual([["warn", "max-hold", fields]]);
   });
 
   it("omits claims that the client released and sessions that it closed", () => {
-    const bench = new Bench();
+    const machine = new TestMachine();
     const recorder = new LogRecorder();
-    bench.open("s");
-    bench.acquire("s", "c", { lock: "x" });
-    expect(recorder.ofEnds(bench, bench.release("s", "c"))).toEqual([]);
-    bench.acquire("s", "d", { lock: "x" });
-    expect(recorder.ofEnds(bench, bench.close("s"))).toEqual([]);
+    machine.open("s");
+    machine.acquire("s", "c", { lock: "x" });
+    expect(recorder.ofEnds(machine, machine.release("s", "c"))).toEqual([]);
+    machine.acquire("s", "d", { lock: "x" });
+    expect(recorder.ofEnds(machine, machine.close("s"))).toEqual([]);
   });
 
   it("is limited to a fixed number of lines per second, and reports how many lines were dropped", () => {
-    const bench = new Bench();
+    const machine = new TestMachine();
     const recorder = new LogRecorder();
     for (let i = 0; i <= endLogsPerSecondMax + 5; i++) {
-      bench.open(`s${i}`, { ttlMs: 5_000 });
-      bench.acquire(`s${i}`, `c${i}`, { lock: `l${i}` });
+      machine.open(`s${i}`, { ttlMs: 5_000 });
+      machine.acquire(`s${i}`, `c${i}`, { lock: `l${i}` });
     }
-    bench.advance(30_000);
-    expect(recorder.ofEnds(bench)).toHaveLength(endLogsPerSecondMax);
+    machine.advance(30_000);
+    expect(recorder.ofEnds(machine)).toHaveLength(endLogsPerSecondMax);
     recorder.nowMs += 1_000;
-    bench.open("last");
-    expect(recorder.ofEnds(bench, bench.kill("last"))).toMatchObject([
+    machine.open("last");
+    expect(recorder.ofEnds(machine, machine.kill("last"))).toMatchObject([
       ["warn", "session-killed", { leftOut: 6 }],
     ]);
   });

@@ -3,7 +3,7 @@ import { expect, it, vi } from "vitest";
 import { SnapshotEncoder } from "../../../src/core/codec/snapshot.ts";
 import { createConfiguration } from "../../../src/core/raft/configuration.ts";
 import { chunksOf, createInlineMaker, encodeState } from "../../../src/server/node/snapshot-maker.ts";
-import { Bench } from "../../core/locks/bench.ts";
+import { TestMachine } from "../../core/locks/test-machine.ts";
 
 it("a closed maker appends nothing more, because its file is closed too", async () => {
   const [create, append, done] = [vi.fn(), vi.fn(), vi.fn()];
@@ -19,9 +19,9 @@ it("a closed maker appends nothing more, because its file is closed too", async 
 });
 
 it("encodes a small state only as it is written, and as it was at the start", () => {
-  const bench = new Bench();
-  bench.open("s");
-  bench.acquire("s", "before");
+  const machine = new TestMachine();
+  machine.open("s");
+  machine.acquire("s", "before");
   const header = {
     clusterId: "c",
     last: { index: 1, term: 1, time: 0, chain: 0 },
@@ -29,11 +29,11 @@ it("encodes a small state only as it is written, and as it was at the start", ()
   };
   const add = vi.spyOn(SnapshotEncoder.prototype, "add");
 
-  const { chunks, hash } = encodeState(header, bench.state);
+  const { chunks, hash } = encodeState(header, machine.state);
   const encodedAtOnce = add.mock.calls.length;
   add.mockRestore();
-  const expected = [...chunksOf(header, bench.state, hash)];
-  bench.acquire("s", "after", { lock: "other" });
+  const expected = [...chunksOf(header, machine.state, hash)];
+  machine.acquire("s", "after", { lock: "other" });
 
   expect(encodedAtOnce).toBe(0);
   expect([...chunks]).toEqual(expected);

@@ -6,7 +6,7 @@ import {
   ProposalAdmission,
   recordsPerHoldMax,
 } from "../../../src/server/node/proposal-admission.ts";
-import { Bench } from "../../core/locks/bench.ts";
+import { TestMachine } from "../../core/locks/test-machine.ts";
 
 const ids = { sessionId: "s", claimId: "job" };
 const number = { kind: "write-note", ...ids, name: undefined, text: "42", seen: undefined } as const;
@@ -17,13 +17,13 @@ const fullLog = { isLogFull: true, queued: 0, queuedMax: 100 };
 const fullQueue = { isLogFull: false, queued: 100, queuedMax: 100 };
 
 function createLeader(): (load: Load, ...proposals: readonly Proposal[]) => readonly string[] {
-  const bench = new Bench();
-  bench.raiseVersion();
-  bench.open("s");
-  for (const name of ["job", "plain"]) bench.acquire("s", name, { lock: name });
-  bench.reserve("s", "job", "monday");
+  const machine = new TestMachine();
+  machine.raiseVersion();
+  machine.open("s");
+  for (const name of ["job", "plain"]) machine.acquire("s", name, { lock: name });
+  machine.reserve("s", "job", "monday");
   const admission = new ProposalAdmission();
-  return (load, ...proposals) => proposals.map((one) => admission.admit(bench.state, one, load) ?? "ok");
+  return (load, ...proposals) => proposals.map((one) => admission.admit(machine.state, one, load) ?? "ok");
 }
 
 it.each([

@@ -8,13 +8,13 @@ import {
   forgetProposal,
   usedBytes,
 } from "../../../src/server/node/state-budget.ts";
-import { Bench } from "../../core/locks/bench.ts";
+import { TestMachine } from "../../core/locks/test-machine.ts";
 import { DriverFixture } from "./harness.ts";
 
 const budget = 400_000;
 
-function bench(): Bench {
-  const b = new Bench();
+function machine(): TestMachine {
+  const b = new TestMachine();
   b.checksEach = false;
   b.raiseVersion();
   return b;
@@ -32,11 +32,11 @@ const opening = (realm?: string) =>
     realm,
   }) as const;
 
-const fits = ({ state }: Bench, realm?: string) =>
+const fits = ({ state }: TestMachine, realm?: string) =>
   !exceedsBudget(state, opening(realm), { count: 0, textLength: 0 }, budget);
 
 /** Acquires locks until the token is rejected, and returns the used fraction of the budget. */
-function leak(b: Bench, name: string): number {
+function leak(b: TestMachine, name: string): number {
   const realm = b.token(name);
   b.open(name, { realm });
   for (let i = 0; fits(b, realm); i++) b.acquire(name, name + i, { lock: name + i });
@@ -45,7 +45,7 @@ function leak(b: Bench, name: string): number {
 
 describe("an access token", () => {
   it("gets 90% of the memory that the others leave", () => {
-    const b = bench();
+    const b = machine();
 
     expect(leak(b, "first")).toBeCloseTo(0.9);
     expect(leak(b, "second")).toBeCloseTo(0.99);
@@ -53,7 +53,7 @@ describe("an access token", () => {
   });
 
   it("cannot lock out the others with ended claims on top of its share", () => {
-    const b = bench();
+    const b = machine();
     leak(b, "leaky");
 
     for (let i = 0; i < 500; i++) b.release("leaky", `ended${i}`);
@@ -63,7 +63,7 @@ describe("an access token", () => {
   });
 
   it("gets 90% of the limit on labels and metadata", () => {
-    const b = bench();
+    const b = machine();
     const realms = [b.token("wordy"), b.token("other"), undefined] as const;
     b.open("s", { realm: realms[0], metadata: [["k", "x".repeat(880)]] });
 
@@ -102,7 +102,7 @@ describe("numbered ended claims beyond the budget", () => {
   });
 
   it("give way despite the barriers of other claims", () => {
-    const b = bench();
+    const b = machine();
     b.open("s");
     b.acquire("s", "free-form", { minHoldMs: 1_000 });
     b.release("s", "free-form");
@@ -112,7 +112,7 @@ describe("numbered ended claims beyond the budget", () => {
   });
 
   it("cost no entries while their barriers keep them", () => {
-    const b = bench();
+    const b = machine();
     b.open("s");
     const id = `${b.session("s").ref}_1`;
     b.acquire("s", id, { minHoldMs: 1_000 });

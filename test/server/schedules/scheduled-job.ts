@@ -4,7 +4,7 @@ import { jobStateOf, jobStatusesOf } from "../../../src/core/locks/job-state.ts"
 import { apply } from "../../../src/core/locks/machine.ts";
 import type { Proposal } from "../../../src/server/node/contract.ts";
 import { parseSchedule, type Schedule, scheduleKeyOf } from "../../../src/server/schedules/schedule.ts";
-import { Bench } from "../../core/locks/bench.ts";
+import { TestMachine } from "../../core/locks/test-machine.ts";
 
 export const dueWithinMs = 20 * 60_000;
 
@@ -15,12 +15,12 @@ export function scheduleOf(expression: string, zone = "UTC"): Schedule {
 }
 
 export class ScheduledJob {
-  readonly #bench = new Bench();
+  readonly #machine = new TestMachine();
 
   constructor() {
-    this.#bench.checksEach = false;
-    this.#bench.raiseVersion();
-    this.#bench.open("s");
+    this.#machine.checksEach = false;
+    this.#machine.raiseVersion();
+    this.#machine.open("s");
   }
 
   /** Returns the key for which the work ran, or undefined if it was skipped. */
@@ -29,12 +29,12 @@ export class ScheduledJob {
     startedMs: number,
     { fails = false, isRerun = false, jobsMax = 1, wallMs = startedMs } = {},
   ) {
-    const { state } = this.#bench;
+    const { state } = this.#machine;
     const send = (proposal: Proposal) =>
       apply(state, { index: state.revision + 1, time: 0, command: { ...proposal, wallMs } as Command })
         .outcome;
     const hold = { sessionId: "s", claimId: `c${state.revision}` };
-    this.#bench.acquire("s", hold.claimId);
+    this.#machine.acquire("s", hold.claimId);
     const { expression, timeZone } = schedule;
     const occurrence = schedule.occurrenceAt(startedMs);
     const key = scheduleKeyOf(occurrence.wallMs);
@@ -68,6 +68,6 @@ export class ScheduledJob {
   }
 
   stateAt(wallMs: number) {
-    return jobStatusesOf(this.#bench.state).map((job) => jobStateOf(job, wallMs))[0];
+    return jobStatusesOf(this.#machine.state).map((job) => jobStateOf(job, wallMs))[0];
   }
 }

@@ -19,7 +19,7 @@ import {
 } from "../../../src/server/node/snapshot-reader.ts";
 import type { ReadDone } from "../../../src/server/storage/contract.ts";
 import { openSnapshotFiles } from "../../../src/server/storage/snapshot-files.ts";
-import { Bench } from "../../core/locks/bench.ts";
+import { TestMachine } from "../../core/locks/test-machine.ts";
 import { testSeeds } from "../../support/seed.ts";
 import { MemoryFolder } from "../../tools/sim/memory-snapshots.ts";
 import { append, Files, finish, settled, snapshotFilesContract, textOf } from "./snapshot-files.ts";
@@ -54,7 +54,7 @@ it("unrelated files in the snapshot directory are neither listed nor removed", a
 });
 
 it("a large snapshot is read in chunks using only two buffers", async () => {
-  const b = new Bench({ claimsPerSession: 100_000 });
+  const b = new TestMachine({ claimsPerSession: 100_000 });
   b.open("s", {});
   b.checksEach = false;
   for (let i = 0; i < 40_000; i++) b.acquire("s", `claim-${i}`, { lock: `of/many/locks/${i}` });

@@ -9,11 +9,11 @@ import { join } from "node:path";
 import { unreachable } from "../../../src/base/assert.ts";
 import { pause } from "../../support/wait.ts";
 import type { DiskCapabilities } from "./disks.ts";
+import { blockDials, hangDisk, shortenTerms, slowDisk } from "./gray-failures.ts";
 import { formatExit, isStorageRejection, type Member, type Members, startLimitMs } from "./members.ts";
 import { combineUndos, type Undo } from "./network.ts";
 import type { Flow } from "./proxy.ts";
 import { type FaultKind, isLight, type PlannedFault, toleratedFailures } from "./schedule.ts";
-import { blockDials, hangDisk, shortenTerms, slowDisk } from "./sickness.ts";
 
 export type Injection =
   | { readonly kind: "installed"; readonly detail: string; readonly hitLeader?: boolean }

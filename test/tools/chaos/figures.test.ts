@@ -16,7 +16,7 @@ const operation = (id: number, respondedAt: number | undefined): Operation => ({
 function figures(responseTimes: readonly (number | undefined)[]) {
   const operations = responseTimes.map((at, id) => operation(id, at));
   return figuresOf(
-    { operations, beliefs: [], uses: [] },
+    { operations, leaseIntervals: [], uses: [] },
     {
       leaderHits: 0,
       quiet: { from: 1_000, to: 3_000, isQuorumSafe: true },

@@ -34,7 +34,7 @@ export interface FaultWindow {
 }
 
 export function figuresOf(
-  { operations, beliefs, uses }: Pick<History, "operations" | "beliefs" | "uses">,
+  { operations, leaseIntervals, uses }: Pick<History, "operations" | "leaseIntervals" | "uses">,
   known: {
     readonly leaderHits: number;
     readonly quiet: FaultWindow;
@@ -63,7 +63,7 @@ export function figuresOf(
     safeSeconds: lengthOf(safe),
     longestOutageMs: Math.round(gaps.reduce((most, gap) => Math.max(most, gap), 0)),
     recoveryMs: recoveryMs === undefined ? undefined : Math.round(recoveryMs),
-    grants: new Set(beliefs.map(({ fence }) => fence)).size,
+    grants: new Set(leaseIntervals.map(({ fence }) => fence)).size,
     leaderHits,
     uses: uses.length,
     refusedUses: uses.filter(({ accepted }) => !accepted).length,

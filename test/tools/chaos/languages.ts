@@ -103,7 +103,7 @@ export class Languages {
 
   /** Contains only the holds, because these clients' requests are not recorded. */
   get report(): WorkloadReport {
-    return { operations: [], beliefs: this.#holds, abandoned: [], complaints: this.#complaints };
+    return { operations: [], leaseIntervals: this.#holds, abandoned: [], complaints: this.#complaints };
   }
 
   /**

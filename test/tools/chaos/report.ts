@@ -67,7 +67,7 @@ function sumOf({ installed, skipped, indeterminate }: FaultCount): number {
 /** Formats the checks and the faults, followed by a chronological list of all events. */
 export function formatTimeline({ timeline, history, done, checks, findings }: RunResult): string {
   const operations = history.operations.flatMap(eventsOf);
-  const holds = history.beliefs.flatMap(
+  const holds = history.leaseIntervals.flatMap(
     ({ client, claimId, fence, requested, from, to }): TimelineEvent[] => [
       {
         at: from,

@@ -226,7 +226,7 @@ export function historyOf(input: {
   const operations = reports.flatMap((report) => report.operations).sort((a, b) => a.sentAt - b.sentAt);
   return {
     operations: operations.map((operation, id): Operation => ({ ...operation, id })),
-    beliefs: reports.flatMap((report) => report.beliefs),
+    leaseIntervals: reports.flatMap((report) => report.leaseIntervals),
     uses: uses.filter(({ name }) => name !== unfencedName),
     abandoned: reports.flatMap((report) => report.abandoned),
     unattended: [],

@@ -89,8 +89,8 @@ async function handleMessage(message: ToWorkload): Promise<void> {
       await running;
       return send({ kind: "drained" });
     case "report": {
-      const beliefs = [...history.records.beliefs, ...common.records.beliefs];
-      return send({ kind: "report", report: { ...history.records, beliefs, complaints } });
+      const leaseIntervals = [...history.records.leaseIntervals, ...common.records.leaseIntervals];
+      return send({ kind: "report", report: { ...history.records, leaseIntervals, complaints } });
     }
     default:
   }

@@ -1,6 +1,5 @@
 /** The list of history checkers and the names of their rules. */
 
-import { beliefRule, checkBelief } from "./belief.ts";
 import {
   canceledHoldRule,
   checkExactlyOnce,
@@ -12,6 +11,7 @@ import { checkExpiry, earlyRule, lateRule } from "./expiry.ts";
 import { checkFenced, fencedRule, lostUpdateRule } from "./fenced.ts";
 import { checkFifo, fifoRule } from "./fifo.ts";
 import type { Checker, Finding, History } from "./history.ts";
+import { checkLeaseValidity, leaseValidityRule } from "./lease-validity.ts";
 import { budgetRule, checkLinearizability, linearizabilityRule } from "./linearizability.ts";
 import { checkNotes, noteRule } from "./notes.ts";
 import { checkOnce, numberRule, rerunRule, skipRule } from "./once.ts";
@@ -44,7 +44,7 @@ export const checkers: readonly NamedChecker[] = [
     rules: [orderRule, exclusionRule, fenceRule, deadSessionRule, readRule, rejectionRule, claimRule],
   },
   { name: "linearizability", check: checkLinearizability, rules: [linearizabilityRule, budgetRule] },
-  { name: "belief", check: checkBelief, rules: [beliefRule] },
+  { name: "lease-validity", check: checkLeaseValidity, rules: [leaseValidityRule] },
   { name: "fenced", check: checkFenced, rules: [fencedRule, lostUpdateRule] },
   { name: "notes", check: checkNotes, rules: [noteRule] },
   { name: "once", check: checkOnce, rules: [rerunRule, numberRule, skipRule] },

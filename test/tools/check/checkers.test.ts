@@ -19,7 +19,7 @@ import { latestCancelMs } from "./unattended.ts";
 function historyOf(operations: readonly Operation[], overrides: Partial<History> = {}): History {
   return {
     operations,
-    beliefs: [],
+    leaseIntervals: [],
     uses: [],
     abandoned: [],
     unattended: [],
@@ -212,8 +212,10 @@ describe("history checkers", () => {
       to: Infinity,
     };
 
-    expect(rulesOf(historyOf([], { beliefs: [first, second] }))).toStrictEqual([]);
-    expect(rulesOf(historyOf([], { beliefs: [{ ...first, to: 11 }, second] }))).toStrictEqual(["I10-belief"]);
+    expect(rulesOf(historyOf([], { leaseIntervals: [first, second] }))).toStrictEqual([]);
+    expect(rulesOf(historyOf([], { leaseIntervals: [{ ...first, to: 11 }, second] }))).toStrictEqual([
+      "I10-lease-validity",
+    ]);
   });
 
   it("treat an older shared fencing token as stale after an exclusive access, but not after a shared one", () => {

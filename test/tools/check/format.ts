@@ -45,7 +45,7 @@ export function formatOperation(operation: Operation): string {
 
 const lists = [
   "operations",
-  "beliefs",
+  "leaseIntervals",
   "uses",
   "abandoned",
   "unattended",
@@ -79,7 +79,7 @@ export function decodeHistory(text: string): History {
   };
   const records: Partial<Record<(typeof lists)[number], unknown[]>> = {
     operations: [],
-    beliefs: [],
+    leaseIntervals: [],
     uses: [],
     abandoned: [],
     unattended: [],

@@ -123,7 +123,7 @@ class World {
     const { from = until, to = until } = this.#outage ?? {};
     return {
       operations: [...this.#operations.values()],
-      beliefs: this.#leaseIntervals,
+      leaseIntervals: this.#leaseIntervals,
       uses: this.#uses,
       abandoned: this.#abandoned,
       unattended: [],

@@ -327,7 +327,7 @@ export interface JobCall {
 
 export interface History {
   readonly operations: readonly Operation[];
-  readonly beliefs: readonly LeaseInterval[];
+  readonly leaseIntervals: readonly LeaseInterval[];
   readonly uses: readonly Use[];
   readonly abandoned: readonly Abandoned[];
   readonly unattended: readonly UnpolledClaim[];

@@ -76,8 +76,8 @@ export const mutations: readonly Mutation[] = [
   },
   {
     name: "a client-side lease that lasts too long",
-    rules: ["I10-belief"],
-    soleDetector: "belief",
+    rules: ["I10-lease-validity"],
+    soleDetector: "lease-validity",
     mutate: extendLease,
   },
   { name: "an accepted stale write", rules: ["I11-fenced"], soleDetector: "fenced", mutate: acceptStale },
@@ -201,7 +201,7 @@ function prefix(history: History, time: number): History {
       if ((operation.respondedAt ?? Infinity) <= time) return operation;
       return { ...operation, respondedAt: undefined, revision: undefined, response: undefined };
     });
-  return { ...history, operations, beliefs: [], uses: [], abandoned: [], unattended: [] };
+  return { ...history, operations, leaseIntervals: [], uses: [], abandoned: [], unattended: [] };
 }
 
 function acquireOf(requested: ClaimTarget, overrides: Partial<Acquire>): Bare<Acquire> {
@@ -497,15 +497,15 @@ function endTwice(history: History, random: () => number): History | undefined {
 // ---- lease intervals and resource accesses ----------------------------------------------------------------
 
 function extendLease(history: History, random: () => number): History | undefined {
-  const { beliefs } = history;
-  const pairs = beliefs.flatMap((first) => {
-    const next = beliefs.find((other) => isNext(first, other));
+  const { leaseIntervals } = history;
+  const pairs = leaseIntervals.flatMap((first) => {
+    const next = leaseIntervals.find((other) => isNext(first, other));
     return next === undefined ? [] : [{ first, next }];
   });
   const pair = pick(pairs, random);
   if (pair === undefined) return undefined;
   const longer = { ...pair.first, to: pair.next.from + 1 };
-  return { ...history, beliefs: beliefs.map((one) => (one === pair.first ? longer : one)) };
+  return { ...history, leaseIntervals: leaseIntervals.map((one) => (one === pair.first ? longer : one)) };
 }
 
 function isNext(first: LeaseInterval, other: LeaseInterval): boolean {

@@ -2,7 +2,7 @@ import { expect, it } from "vitest";
 import type { History, NoteRecord } from "./history.ts";
 import { checkNotes } from "./notes.ts";
 
-const none = { operations: [], beliefs: [], uses: [], abandoned: [], unattended: [], healthy: [] };
+const none = { operations: [], leaseIntervals: [], uses: [], abandoned: [], unattended: [], healthy: [] };
 const found = (...records: readonly (readonly [fence: number, how: NoteRecord["how"], text: string])[]) => {
   const notes = records.map(([fence, how, text]): NoteRecord => ({ name: "a", fence, how, text }));
   const history: History = { ...none, notes, capacities: new Map(), drift: 0, lockDelayMs: 0 };

@@ -4,7 +4,7 @@ import { checkOnce, numberRule, rerunRule, skipRule } from "./once.ts";
 
 type Key = JobCall["key"];
 
-const none = { operations: [], beliefs: [], uses: [], abandoned: [], unattended: [], healthy: [] };
+const none = { operations: [], leaseIntervals: [], uses: [], abandoned: [], unattended: [], healthy: [] };
 
 function rulesOf(...jobs: readonly JobCall[]): readonly string[] {
   return checkOnce({ ...none, jobs, capacities: new Map(), drift: 0, lockDelayMs: 0 }).map(

@@ -6,7 +6,7 @@
 import type { ResourceRequest } from "../../../src/core/locks/commands.ts";
 import type { Outcome } from "../../../src/core/locks/outcomes.ts";
 import type { Claim, Session } from "../../../src/core/locks/records.ts";
-import { Bench } from "../../core/locks/bench.ts";
+import { TestMachine } from "../../core/locks/test-machine.ts";
 import type {
   Acquire,
   GetResourceOperation,
@@ -37,7 +37,7 @@ const marginMs = 600;
 const ghost = "ghost";
 
 export class Service {
-  readonly #machine = new Bench({
+  readonly #machine = new TestMachine({
     electionTimeoutMaxMs: 500,
     rememberedClaimsPerSession: 1_000_000,
     sweepBudget: 1_000_000,

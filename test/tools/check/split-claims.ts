@@ -32,7 +32,7 @@ export function splitMultiLockClaims(history: History): History {
   return {
     ...history,
     operations: history.operations.flatMap((operation) => partsOf(operation, idFor, multiLockClaims)),
-    beliefs: history.beliefs.map((interval) => ({
+    leaseIntervals: history.leaseIntervals.map((interval) => ({
       ...interval,
       claimId: idFor(interval.claimId, interval.requested.name),
     })),

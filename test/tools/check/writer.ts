@@ -39,7 +39,7 @@ export interface PendingOperation {
 /** Adds fields to the record of a `once` call. */
 export type JobLog = (progress: Partial<JobCall>) => void;
 
-export type Records = Pick<History, "operations" | "beliefs" | "abandoned" | "notes">;
+export type Records = Pick<History, "operations" | "leaseIntervals" | "abandoned" | "notes">;
 
 export class HistoryWriter {
   readonly #now: () => number;
@@ -134,7 +134,7 @@ export class HistoryWriter {
   get records(): Records {
     return {
       operations: this.#operations,
-      beliefs: this.#leaseIntervals,
+      leaseIntervals: this.#leaseIntervals,
       abandoned: this.#abandoned,
       notes: this.#notes,
     };
@@ -155,7 +155,7 @@ export class HistoryWriter {
     };
     return {
       operations: this.#operations.map(named),
-      beliefs: this.#leaseIntervals.map(named),
+      leaseIntervals: this.#leaseIntervals.map(named),
       uses: this.#uses,
       abandoned: this.#abandoned,
       unattended: this.#unattended,

@@ -5,6 +5,7 @@
 import { createPrng, type Prng } from "../../../src/base/prng.ts";
 import type { SimApplication } from "./application.ts";
 import type { SimClient } from "./client.ts";
+import { GrayFailures } from "./gray-failures.ts";
 import type { JobRunner } from "./job-runner.ts";
 import type { SimMember } from "./member.ts";
 import type { SimNetwork } from "./network.ts";
@@ -12,7 +13,6 @@ import type { FaultKind, Plan } from "./plan.ts";
 import type { Recorder } from "./recorder.ts";
 import type { RedisClient } from "./redis-client.ts";
 import type { Scheduler } from "./scheduler.ts";
-import { Sickness } from "./sickness.ts";
 
 export interface FaultWorld {
   readonly scheduler: Scheduler;
@@ -44,12 +44,12 @@ export class Faults {
   #isStopped = false;
   /** The sequence numbers of the active faults. */
   readonly #active = new Set<number>();
-  readonly sickness: Sickness;
+  readonly grayFailures: GrayFailures;
 
   constructor(world: FaultWorld, plan: Plan) {
     this.#world = world;
     this.#plan = plan;
-    this.sickness = new Sickness(world, plan);
+    this.grayFailures = new GrayFailures(world, plan);
   }
 
   /** The number of faults that have had an effect so far. */
@@ -82,7 +82,7 @@ export class Faults {
   stop(): void {
     this.#isStopped = true;
     this.#active.clear();
-    this.sickness.cure();
+    this.grayFailures.heal();
   }
 
   get isAnyActive(): boolean {
@@ -266,7 +266,7 @@ export class Faults {
       case "mute":
       case "one-way-dial":
       case "short-terms":
-        return this.sickness.start(kind, victim, random);
+        return this.grayFailures.start(kind, victim, random);
       default:
         throw new Error(`unknown fault ${String(kind)}`);
     }

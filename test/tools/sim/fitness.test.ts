@@ -1,9 +1,9 @@
 /** Whole clusters in which the leader, or every member, is unfit. */
 import { describe, expect, it } from "vitest";
 import { shareOf } from "../../support/scale.ts";
+import { stallInBursts } from "./gray-failures.ts";
 import type { SimMember } from "./member.ts";
 import { Scene } from "./scene.ts";
-import { stallInBursts } from "./sickness.ts";
 
 /** Sends a write every `everyMs` for `ms`, and returns the share that succeeded and the number of elections. */
 function serve(scene: Scene, ms: number, everyMs = 250) {

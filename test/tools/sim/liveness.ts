@@ -1,18 +1,18 @@
 /**
  * Liveness checks that apply while faults are active:
  * - `ready-is-current`: a member that stays ready has applied what was committed a while ago.
- * - `service-check.ts`: beside one sick member, clients are soon served at the usual speed.
+ * - `service-check.ts`: beside one degraded member, clients are soon served at the usual speed.
  * - `dead-session-expires`: a session that is never renewed expires, however often the leader changes.
  *
- * The last two need a healthy quorum, so they run only if sickness is the plan's only fault.
+ * The last two need a healthy quorum, so they run only if a gray failure is the plan's only fault.
  */
 import type { Proposal } from "../../../src/server/node/contract.ts";
 import type { FaultWorld } from "./faults.ts";
+import type { GrayFailures } from "./gray-failures.ts";
 import type { SimMember } from "./member.ts";
 import { isCalm, isOtherwiseCalm, type Plan } from "./plan.ts";
 import { Violation } from "./recorder.ts";
 import { ServiceCheck } from "./service-check.ts";
-import type { Sickness } from "./sickness.ts";
 
 const everyMs = 250;
 const deadSessionId = "a-session-that-is-never-renewed";
@@ -33,10 +33,10 @@ export class LivenessCheck {
   readonly #readySince = new Map<SimMember, { readonly atMs: number; readonly key: string }>();
   #deadSinceMs: number | undefined;
 
-  constructor(world: FaultWorld, plan: Plan, sickness: Sickness) {
+  constructor(world: FaultWorld, plan: Plan, grayFailures: GrayFailures) {
     this.#world = world;
     this.#plan = plan;
-    this.#service = new ServiceCheck(world, plan, sickness);
+    this.#service = new ServiceCheck(world, plan, grayFailures);
     this.#electionMs = plan.tickMs * plan.electionTicks;
   }
 

@@ -5,7 +5,7 @@
  * any behavior change alters a seed's run. Such a mutant must be killed by one of the first `movedSeedsMax`
  * seeds, and is reported as moved.
  *
- * `--search` finds and records the first killing seed for every mutant. `--mend` does the same only for
+ * `--search` finds and records the first killing seed for every mutant. `--update` does the same only for
  * mutants that survive their recorded seed. `--only TEXT` selects mutants whose name contains TEXT.
  * `--shard K/N` selects every N-th mutant, starting with the K-th. `--jobs N` sets the parallelism.
  * Run from the repository root.
@@ -86,7 +86,7 @@ async function main(): Promise<number> {
   const { values } = parseArgs({
     options: {
       search: { type: "boolean", default: false },
-      mend: { type: "boolean", default: false },
+      update: { type: "boolean", default: false },
       only: { type: "string", multiple: true, default: [""] },
       shard: { type: "string", default: "1/1" },
       jobs: { type: "string", default: String(availableParallelism()) },
@@ -101,13 +101,13 @@ async function main(): Promise<number> {
   );
   if (chosen.length === 0) throw new Error("--only and --shard select no mutant");
   const started = performance.now();
-  const isSearch = values.search || values.mend;
+  const isSearch = values.search || values.update;
   const known: Verdict[] = [];
   const verdicts = await mapConcurrently(chosen, Number(values.jobs), async (mutant) => {
     const begun = performance.now();
     const verdict = await testMutant(mutant, async (main) => {
       const again = values.search ? undefined : await replayRecordedSeed(mutant, main, recorded[mutant.name]);
-      const isEnough = again !== undefined && (!values.mend || again.failure === undefined);
+      const isEnough = again !== undefined && (!values.update || again.failure === undefined);
       return isEnough ? again : searchSeeds(mutant, main, Number(values.seeds));
     });
     process.stdout.write(`${lineOf(verdict)}\n`);
@@ -289,7 +289,7 @@ function report(verdicts: readonly Verdict[], isSearch: boolean): number {
   const moved = verdicts.filter(({ movedFrom }) => movedFrom !== undefined).length;
   if (!isSearch && failed + moved > 0)
     process.stdout.write(
-      "Any behavior change alters what a seed does. To find new seeds, run: npm run mutants -- --mend\n",
+      "Any behavior change alters what a seed does. To find new seeds, run: npm run mutants -- --update\n",
     );
   for (const { mutant, failure } of verdicts)
     if (failure !== undefined)

@@ -161,7 +161,7 @@ export const faultKinds = [
   "reset",
   // An unnecessary leadership transfer.
   "transfer",
-  // One member keeps running but is sick, for many election timeouts (`sickness.ts`).
+  // One member keeps running but is degraded, for many election timeouts (`gray-failures.ts`).
   "hung-disk",
   "slow-disk",
   "bursty-disk",
@@ -182,7 +182,7 @@ export const calmFaults: readonly FaultKind[] = [
 ];
 
 /** Faults that leave a healthy quorum, because only one of them is active at a time. */
-export const sicknesses = [
+export const grayFailureKinds = [
   "hung-disk",
   "slow-disk",
   "bursty-disk",
@@ -226,7 +226,8 @@ export function planOf(seed: number): Plan {
     ...fixed,
   };
   if (random.chance(0.06)) return { ...common, ...calmPlan(random) };
-  if (createPrng(seed, "sick").chance(0.08)) return { ...common, ...calmPlan(random), ...sickPlan };
+  // Renaming this random stream would change the plans of recorded seeds.
+  if (createPrng(seed, "sick").chance(0.08)) return { ...common, ...calmPlan(random), ...grayFailurePlan };
   if (createPrng(seed, "overload").chance(0.06)) return { ...common, ...calmPlan(random), ...overloadedPlan };
   const some = <T>(chance: number, value: T, otherwise: T): T => (random.chance(chance) ? value : otherwise);
   const isUpgraded = createPrng(seed, "upgrade").chance(0.15);
@@ -260,7 +261,7 @@ export function planOf(seed: number): Plan {
     strays: some(0.5, 0.01, 0),
     ownIds: random.chance(0.3),
     staysBroken: random.chance(0.4),
-    faults: faultKinds.filter((kind) => random.chance(isSickness(kind) ? 0.1 : 0.3)),
+    faults: faultKinds.filter((kind) => random.chance(isGrayFailure(kind) ? 0.1 : 0.3)),
   };
   return { ...plan, ...inequalityOf(seed, plan) };
 }
@@ -427,8 +428,13 @@ function calmPlan(
   };
 }
 
-/** Overrides for a plan in which members are sick one at a time, so that liveness bounds apply throughout. */
-export const sickPlan: Partial<Plan> = { faults: sicknesses, faultyMs: 30_000, everyMs: 300, thinkMs: 800 };
+/** Overrides for a plan in which members are degraded one at a time, so that liveness bounds apply throughout. */
+export const grayFailurePlan: Partial<Plan> = {
+  faults: grayFailureKinds,
+  faultyMs: 30_000,
+  everyMs: 300,
+  thinkMs: 800,
+};
 
 /** Overrides for a plan in which only load threatens a holder. A full log would reject renewals too. */
 export const overloadedPlan: Partial<Plan> = {
@@ -465,15 +471,15 @@ export const overloadedMutantPlan: Partial<Plan> = {
   redis: 0,
 };
 
-export function isSickness(kind: FaultKind): kind is (typeof sicknesses)[number] {
-  return (sicknesses as readonly FaultKind[]).includes(kind);
+export function isGrayFailure(kind: FaultKind): kind is (typeof grayFailureKinds)[number] {
+  return (grayFailureKinds as readonly FaultKind[]).includes(kind);
 }
 
 export function isCalm(plan: Plan): boolean {
-  return isOtherwiseCalm(plan) && !plan.faults.some(isSickness);
+  return isOtherwiseCalm(plan) && !plan.faults.some(isGrayFailure);
 }
 
-/** Returns true if nothing but a sickness can depose a healthy leader. */
+/** Returns true if nothing but a gray failure can depose a healthy leader. */
 export function isOtherwiseCalm(plan: Plan): boolean {
   const { joiners, isUpgraded, loss, delayMax, diskMaxMs, staysBroken, faults } = plan;
   // An upgrade restarts members, and a leader that is short of memory or has a wrong clock steps aside.
@@ -484,6 +490,6 @@ export function isOtherwiseCalm(plan: Plan): boolean {
     loss === 0 &&
     delayMax <= 5 &&
     diskMaxMs <= 2 &&
-    faults.every((kind) => calmFaults.includes(kind) || isSickness(kind))
+    faults.every((kind) => calmFaults.includes(kind) || isGrayFailure(kind))
   );
 }

@@ -44,7 +44,7 @@ import type { SimHttpResponse, SimMember } from "./member.ts";
  * - `I8-lock-delay`: nothing is granted during a lock-delay or hand-back. Derived from how holds ended, not
  *   from the lock machine's barriers.
  * - `I11-money`: transfers between two accounts, made under both locks, preserve the total.
- * - `I10-belief`, `I10-expiry-too-early`: no two clients consider conflicting holds valid, and nothing
+ * - `I10-lease-validity`, `I10-expiry-too-early`: no two clients consider conflicting holds valid, and nothing
  *   expires while its client's lease is valid.
  * - `I13-slots`: no claim gets a slot that is held or cooling.
  * - `latest-only`: a waiting claim is superseded only by a newer request for the same resources.
@@ -899,7 +899,7 @@ export class Recorder {
     const others = all.filter(({ other, held }) => other !== client && held.length > 0);
     const who = others.map(({ other }) => other.name).join(" and ");
     throw new Violation(
-      "I10-belief",
+      "I10-lease-validity",
       `${client.name} and ${who} consider conflicting holds on ${name} valid`,
     );
   }

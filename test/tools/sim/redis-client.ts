@@ -132,7 +132,7 @@ export class RedisClient implements LeaseHolder {
   #beginHold(hold: Hold): void {
     const { recorder } = this.#o;
     this.#hold = hold;
-    recorder.note(this.name, `believes ${hold.names.join(" ")} ${hold.value}`);
+    recorder.note(this.name, `holds ${hold.names.join(" ")} ${hold.value}`);
     for (const name of hold.names) recorder.holdBegan(this, name);
   }
 

@@ -1,16 +1,16 @@
 /**
- * Checks a client's view of a cluster with one sick member. The client sends writes over the simulated network
+ * Checks a client's view of a cluster with one degraded member. The client sends writes over the simulated network
  * and follows redirects. Once the cluster has had time to react:
- * - `fit-leader`: the sick member does not lead.
+ * - `fit-leader`: the degraded member does not lead.
  * - `quorum-serves`: every write completes at the usual speed, unless the leader's log fills during its own snapshot.
  * - `leader-stays`: there is no further election.
  */
 import { catchUpMsMax, progressOf } from "./catch-up.ts";
 import type { FaultWorld } from "./faults.ts";
+import type { GrayFailures } from "./gray-failures.ts";
 import type { SimMember } from "./member.ts";
 import type { Plan } from "./plan.ts";
 import { Violation } from "./recorder.ts";
-import type { Sickness } from "./sickness.ts";
 
 export const serviceClientName = "probe";
 
@@ -26,18 +26,18 @@ interface Recovery {
 export class ServiceCheck {
   readonly #world: FaultWorld;
   readonly #plan: Plan;
-  readonly #sickness: Sickness;
+  readonly #grayFailures: GrayFailures;
   readonly #reactionMs: number;
-  /** The sick member, and those that have not caught up since their sickness. */
+  /** The degraded member, and those that have not caught up since their gray failure. */
   readonly #unfit = new Map<SimMember, Recovery>();
   #noFitQuorumAtMs = 0;
   #settledElections: number | undefined;
   #writes = 0;
 
-  constructor(world: FaultWorld, plan: Plan, sickness: Sickness) {
+  constructor(world: FaultWorld, plan: Plan, grayFailures: GrayFailures) {
     this.#world = world;
     this.#plan = plan;
-    this.#sickness = sickness;
+    this.#grayFailures = grayFailures;
     // In election timeouts: four to notice, one to report, two to wait for shared causes, two to elect.
     this.#reactionMs = 9 * plan.tickMs * plan.electionTicks + 1_000;
   }
@@ -45,7 +45,7 @@ export class ServiceCheck {
   /** Call periodically. */
   check(): void {
     const { members, scheduler, recorder } = this.#world;
-    const { active, victim, sinceMs } = this.#sickness;
+    const { active, victim, sinceMs } = this.#grayFailures;
     this.#updateUnfit();
     if (this.#unfit.size >= members.length / 2) this.#noFitQuorumAtMs = scheduler.now;
     if (victim === undefined || active === "short-terms") return;
@@ -69,9 +69,9 @@ export class ServiceCheck {
     if (!isSettled) return;
     // A slow disk takes at least eight ticks.
     scheduler.after(4 * this.#plan.tickMs, () => {
-      if (result === "applied") return recorder.count("fast write beside a sick member");
+      if (result === "applied") return recorder.count("fast write beside a degraded member");
       if (result === "awaits snapshot") return;
-      if (this.#sickness.sinceMs === sinceMs && this.#sickness.active !== undefined)
+      if (this.#grayFailures.sinceMs === sinceMs && this.#grayFailures.active !== undefined)
         throw new Violation("quorum-serves", `a write got ${result} beside a member with ${active}`);
     });
   }
@@ -87,7 +87,7 @@ export class ServiceCheck {
       if (isOverdue || (member.driver?.status().lastIndex ?? 0) >= committed) this.#unfit.delete(member);
       else this.#unfit.set(member, { ...recovery, progress, progressMs });
     }
-    const { victim } = this.#sickness;
+    const { victim } = this.#grayFailures;
     if (victim !== undefined) this.#unfit.set(victim, { curedMs: now, progress: "", progressMs: now });
   }
 

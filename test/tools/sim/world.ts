@@ -550,7 +550,7 @@ export class World implements FaultWorld {
       if (this.plan.joiners > 0) new MembershipChanger(this, this.plan).schedule(this.seed);
       if (this.plan.isOverloaded) new Overload(this, this.plan, this.seed).start();
       this.#watch();
-      new LivenessCheck(this, this.plan, this.#faults.sickness).start();
+      new LivenessCheck(this, this.plan, this.#faults.grayFailures).start();
       this.scheduler.at(this.plan.calmMs, () => this.network.storm());
       await this.scheduler.passUntil(this.plan.calmMs + this.plan.faultyMs);
       this.#heal();

@@ -257,16 +257,16 @@ describe("a node serving the change feed", () => {
     async (problem) => {
       let problems: readonly (typeof problem)[] = [];
       const status = () => ({ ...followerOf("n2"), problems, members: [memberOf("n1", { problems })] });
-      const sick = await serve(
+      const degraded = await serve(
         stubNode({ notLeading: () => ({ kind: "not-leader", leader: "n2" }), status }),
       );
-      const poll = () => sick.request("GET", "/v1/changes?since=0&pollMs=25000");
+      const poll = () => degraded.request("GET", "/v1/changes?since=0&pollMs=25000");
       const pending = poll();
-      await until(() => sick.server.watchers === 1);
+      await until(() => degraded.server.watchers === 1);
 
       problems = [problem];
       const responses = [await pending, await poll()];
-      await sick.server.close();
+      await degraded.server.close();
 
       for (const { status, headers } of responses)
         expect([status, headers["holdfast-leader"]]).toEqual([307, "http://127.0.0.1:7401"]);

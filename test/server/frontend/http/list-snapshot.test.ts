@@ -8,7 +8,7 @@ import { dispatchLocal } from "../../../../src/server/frontend/handlers/local.ts
 import { lockStateOf } from "../../../../src/server/frontend/handlers/render/resource-views.ts";
 import { defaultLimits } from "../../../../src/server/frontend/listener/limits.ts";
 import { Changes } from "../../../../src/server/node/change-feed.ts";
-import { Bench } from "../../../core/locks/bench.ts";
+import { TestMachine } from "../../../core/locks/test-machine.ts";
 import { check } from "../../../support/prop.ts";
 import { optionsFor, stubNode } from "./harness.ts";
 
@@ -27,14 +27,14 @@ it("a list of locks that change between its time slices equals the state when it
       fc.constantFrom(0, 2_000, 3_990),
       fc.array(fc.array(operation, { minLength: 100, maxLength: 300 }), { minLength: 3, maxLength: 3 }),
       (wanted, idleEntries, rounds) => {
-        const bench = new Bench({}, true, { idleEntries });
-        bench.checksEach = false;
-        bench.raiseVersion();
-        bench.open("s", { lockDelayMs: 5_000 });
+        const machine = new TestMachine({}, true, { idleEntries });
+        machine.checksEach = false;
+        machine.raiseVersion();
+        machine.open("s", { lockDelayMs: 5_000 });
         // A fifth of the names match the prefix, so that all of them fit on one page.
         const nameOf = (i: number): string => `${i % 5 === 0 ? "a" : "b"}/${i}`;
-        for (let i = 0; i < count; i++) bench.acquire("s", `c${i}`, { lock: nameOf(i) });
-        const { state } = bench;
+        for (let i = 0; i < count; i++) machine.acquire("s", `c${i}`, { lock: nameOf(i) });
+        const { state } = machine;
         const changes = new Changes(state.revision);
         const node = stubNode({
           changes,
@@ -65,10 +65,10 @@ it("a list of locks that change between its time slices equals the state when it
         let slices = 0;
         for (; listed === undefined; slices++) {
           for (const [kind, i] of rounds[slices] ?? []) {
-            if (kind === "acquire") bench.acquire("s", `again${i}`, { lock: nameOf(i) });
-            else if (kind === "release") bench.release("s", `c${i}`);
-            else bench.revoke(`c${i}`, 0);
-            changes.note(state.revision, 0, bench.changes);
+            if (kind === "acquire") machine.acquire("s", `again${i}`, { lock: nameOf(i) });
+            else if (kind === "release") machine.release("s", `c${i}`);
+            else machine.revoke(`c${i}`, 0);
+            changes.note(state.revision, 0, machine.changes);
           }
           (pauses.shift() as () => void)();
         }

@@ -8,7 +8,7 @@ import { setImmediate } from "node:timers/promises";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { type Route, routes } from "../../../../src/api/routes.ts";
 import { OldestClaims } from "../../../../src/server/metrics/oldest-claims.ts";
-import { Bench } from "../../../core/locks/bench.ts";
+import { TestMachine } from "../../../core/locks/test-machine.ts";
 import { type ServedNode, serve, stubNode } from "./harness.ts";
 
 const schedstat = "/proc/thread-self/schedstat";
@@ -66,17 +66,17 @@ describe.skipIf(!existsSync(schedstat)).each([
   let served: ServedNode;
 
   beforeAll(async () => {
-    const bench = new Bench({}, true, { idleEntries });
-    bench.checksEach = false;
-    bench.raiseVersion();
+    const machine = new TestMachine({}, true, { idleEntries });
+    machine.checksEach = false;
+    machine.raiseVersion();
     for (let session = 0; session < sessions; session++) {
-      bench.open(idOf(session), { ttlMs: 3_600_000 });
+      machine.open(idOf(session), { ttlMs: 3_600_000 });
       for (let i = 0; i < locksPerSession; i++)
-        bench.acquire(idOf(session), `c${session}-${i}`, { lock: `tenant/${session}/order/${i}` });
-      bench.log.length = 0;
+        machine.acquire(idOf(session), `c${session}-${i}`, { lock: `tenant/${session}/order/${i}` });
+      machine.log.length = 0;
     }
-    bench.do({ kind: "set-semaphore", name: "pool", capacity: 1 });
-    const { state } = bench;
+    machine.do({ kind: "set-semaphore", name: "pool", capacity: 1 });
+    const { state } = machine;
     expect(state.heldCount).toBe(1_000_000);
     // A new revision for each read defeats the response caches.
     let revision = state.revision;

@@ -5,7 +5,7 @@ import { ByPrefix } from "../../../../src/server/frontend/handlers/watch/by-pref
 import { type Watcher, Watchers } from "../../../../src/server/frontend/handlers/watch/watchers.ts";
 import { FairShare } from "../../../../src/server/frontend/listener/fair-share.ts";
 import { Changes } from "../../../../src/server/node/change-feed.ts";
-import { Bench } from "../../../core/locks/bench.ts";
+import { TestMachine } from "../../../core/locks/test-machine.ts";
 
 describe("the prefix index", () => {
   it("returns each item whose prefix matches a name, exactly once", () => {
@@ -68,9 +68,9 @@ describe("fair sharing between callers", () => {
  * eager if its prefix starts with `eager`.
  */
 class WatcherFixture {
-  readonly bench = new Bench();
+  readonly machine = new TestMachine();
   scans = 0;
-  readonly changes = new Changes(this.bench.state.revision);
+  readonly changes = new Changes(this.machine.state.revision);
   readonly notified = new Map<string, number[]>();
   #timers: { at: number; run: () => void }[] = [];
   #now = 0;
@@ -86,9 +86,9 @@ class WatcherFixture {
   );
 
   constructor(prefixes: readonly string[]) {
-    this.bench.checksEach = false;
-    this.bench.open("s", { ttlMs: 1_000_000 });
-    for (const prefix of prefixes) this.#watch(prefix, this.bench.state.revision);
+    this.machine.checksEach = false;
+    this.machine.open("s", { ttlMs: 1_000_000 });
+    for (const prefix of prefixes) this.#watch(prefix, this.machine.state.revision);
   }
 
   #watch(about: string, since: number): void {
@@ -103,7 +103,7 @@ class WatcherFixture {
         const found = this.changes.list
           .slice(this.changes.indexAfter(watcher.since))
           .filter(({ requested: resources }) => resources[0]?.name.startsWith(about));
-        watcher.since = this.bench.state.revision;
+        watcher.since = this.machine.state.revision;
         if (found.length === 0) return { work: 1, next: "wait" };
         this.notified.set(about, [
           ...(this.notified.get(about) ?? []),
@@ -117,9 +117,9 @@ class WatcherFixture {
   }
 
   acquire(lock: string): number {
-    this.bench.acquire("s", `c${this.bench.state.revision}`, { lock });
-    this.changes.note(this.bench.state.revision, 0, this.bench.changes);
-    return this.bench.state.revision;
+    this.machine.acquire("s", `c${this.machine.state.revision}`, { lock });
+    this.changes.note(this.machine.state.revision, 0, this.machine.changes);
+    return this.machine.state.revision;
   }
 
   advance(ms: number): void {

@@ -3,7 +3,7 @@ import { expect, it } from "vitest";
 import { lockNameErrorOf } from "../../../../src/api/names.ts";
 import { trimName } from "../../../../src/base/trim-name.ts";
 import { lockNameOf, storedNameOf } from "../../../../src/server/frontend/redis/names.ts";
-import { Bench } from "../../../core/locks/bench.ts";
+import { TestMachine } from "../../../core/locks/test-machine.ts";
 import { check } from "../../../support/prop.ts";
 
 const latin = (text: string): string => Buffer.from(text).toString("latin1");
@@ -35,29 +35,32 @@ it.each([
   ["  a / b", "%20 a%20/%20b"],
   ["\u00a0a b", "%C2%A0a b"],
 ])("the key %j is stored as %j, which is unaffected by whitespace trimming", (key, name) => {
-  const bench = new Bench();
-  bench.raiseVersion();
+  const machine = new TestMachine();
+  machine.raiseVersion();
 
-  expect(storedNameOf(lockNameOf(latin(key), 0), bench.state)).toBe(name);
+  expect(storedNameOf(lockNameOf(latin(key), 0), machine.state)).toBe(name);
 });
 
 it("a pre-upgrade key with unescaped whitespace keeps its old lock name until it expires", () => {
-  const bench = new Bench();
-  const stored = () => storedNameOf("job ", bench.state);
+  const machine = new TestMachine();
+  const stored = () => storedNameOf("job ", machine.state);
   const before = stored();
   const value = [["value", "x"]] as const;
-  bench.do({ kind: "change-keys", keys: [{ name: before, seen: 0, effect: "new", value, leaseMs: 5_000 }] });
+  machine.do({
+    kind: "change-keys",
+    keys: [{ name: before, seen: 0, effect: "new", value, leaseMs: 5_000 }],
+  });
 
-  bench.raiseVersion();
+  machine.raiseVersion();
   const during = stored();
-  bench.advance(5_000);
+  machine.advance(5_000);
 
   expect([before, during, stored()]).toEqual(["job ", "job ", "job%20"]);
 });
 
 it("every Redis key maps to a distinct valid lock name", () => {
-  const bench = new Bench();
-  bench.raiseVersion();
+  const machine = new TestMachine();
+  machine.raiseVersion();
   const byte = fc.oneof(
     fc.constantFrom(..."%/._\\a0EF\x85\xc2\xc3\xbc\u00cc\u0088\n 2"),
     fc.integer({ min: 0, max: 255 }).map((code) => String.fromCharCode(code)),
@@ -66,7 +69,7 @@ it("every Redis key maps to a distinct valid lock name", () => {
   const keys = new Map<string, string>();
   check(
     fc.property(key, (one) => {
-      const name = storedNameOf(lockNameOf(one, 0), bench.state);
+      const name = storedNameOf(lockNameOf(one, 0), machine.state);
       expect(trimName(name)).toBe(name);
       expect(lockNameErrorOf(name)).toBeUndefined();
       expect(keys.get(name) ?? one).toBe(one);

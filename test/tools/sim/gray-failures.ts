@@ -5,21 +5,23 @@
 import type { Prng } from "../../../src/base/prng.ts";
 import type { FaultWorld } from "./faults.ts";
 import type { SimMember } from "./member.ts";
-import type { Plan, sicknesses } from "./plan.ts";
+import type { grayFailureKinds, Plan } from "./plan.ts";
 
-export type SicknessKind = (typeof sicknesses)[number];
+export type GrayFailureKind = (typeof grayFailureKinds)[number];
 
-export class Sickness {
+export class GrayFailures {
   readonly #world: FaultWorld;
   readonly #plan: Plan;
-  #active: { readonly kind: SicknessKind; readonly victim: SimMember; readonly cure: () => void } | undefined;
+  #active:
+    | { readonly kind: GrayFailureKind; readonly victim: SimMember; readonly heal: () => void }
+    | undefined;
 
   constructor(world: FaultWorld, plan: Plan) {
     this.#world = world;
     this.#plan = plan;
   }
 
-  get active(): SicknessKind | undefined {
+  get active(): GrayFailureKind | undefined {
     return this.#active?.kind;
   }
 
@@ -27,30 +29,30 @@ export class Sickness {
     return this.#active?.victim;
   }
 
-  /** When the latest sickness began. */
+  /** When the latest gray failure began. */
   sinceMs = 0;
 
-  /** Returns false if another sickness is active, or if this one could have no effect. */
-  start(kind: SicknessKind, victim: SimMember, random: Prng): boolean {
+  /** Returns false if another gray failure is active, or if this one could have no effect. */
+  start(kind: GrayFailureKind, victim: SimMember, random: Prng): boolean {
     const { members, scheduler } = this.#world;
     if (this.#active !== undefined || members.length < 3 || !victim.isUp) return false;
     const electionMs = this.#plan.tickMs * this.#plan.electionTicks;
-    const active = { kind, victim, cure: this.#infect(kind, victim, random, electionMs) };
+    const active = { kind, victim, heal: this.#inject(kind, victim, random, electionMs) };
     this.#active = active;
     this.sinceMs = scheduler.now;
     scheduler.after(
       random.between(12, 18) * electionMs + 2_000,
-      () => this.#active === active && this.cure(),
+      () => this.#active === active && this.heal(),
     );
     return true;
   }
 
-  cure(): void {
-    this.#active?.cure();
+  heal(): void {
+    this.#active?.heal();
     this.#active = undefined;
   }
 
-  #infect(kind: SicknessKind, victim: SimMember, random: Prng, electionMs: number): () => void {
+  #inject(kind: GrayFailureKind, victim: SimMember, random: Prng, electionMs: number): () => void {
     const { members, network } = this.#world;
     const others = members.filter((member) => member !== victim);
     switch (kind) {

@@ -63,7 +63,7 @@ export interface NoteOptions {
   readonly bytesMax?: number;
 }
 
-export class Bench {
+export class TestMachine {
   readonly state: MachineState;
   readonly log: AppliedEntry[] = [];
   changes: readonly ClaimChange[] = [];

@@ -4,19 +4,19 @@
  */
 import { readdirSync, readFileSync } from "node:fs";
 import { expect, test } from "vitest";
-import { lossesOf } from "./losses.ts";
-import { type Offer, offer } from "./offer.ts";
+import { breakingChangesOf } from "./breaking-changes.ts";
+import { currentSurface, type Surface } from "./surface.ts";
 
-const current = offer();
+const current = currentSurface();
 const folders = readdirSync(new URL(".", import.meta.url), { withFileTypes: true });
 const releases = folders.filter((entry) => entry.isDirectory()).map(({ name }) => name);
 
 test.each(releases)(
   "the current build has no breaking changes from the public interface of release %s",
   (release) => {
-    const text = readFileSync(new URL(`${release}/offer.json`, import.meta.url), "utf8");
+    const text = readFileSync(new URL(`${release}/surface.json`, import.meta.url), "utf8");
 
-    expect(lossesOf(JSON.parse(text) as Offer, current)).toEqual([]);
+    expect(breakingChangesOf(JSON.parse(text) as Surface, current)).toEqual([]);
   },
 );
 
@@ -30,17 +30,17 @@ const subset = {
   commands: { run, release },
   routes: { [acquire]: route },
   schemas: { held },
-} as Offer;
+} as Surface;
 
 /** Returns a copy of the subset with `value` at `path`. Deletes the key if `value` is undefined. */
-function changedAt(path: readonly string[], value: unknown): Offer {
+function changedAt(path: readonly string[], value: unknown): Surface {
   const copy = structuredClone(subset) as unknown as Record<string, unknown>;
   const parent = path.slice(0, -1).reduce((at, key) => at[key] as Record<string, unknown>, copy);
   const last = path.at(-1) ?? "";
   expect(parent).toHaveProperty([last]);
   if (value === undefined) delete parent[last];
   else parent[last] = value;
-  return copy as unknown as Offer;
+  return copy as unknown as Surface;
 }
 
 const options = ["commands", "run", "options"];
@@ -49,7 +49,7 @@ const body = ["routes", acquire, "body", "schema"];
 const fields = [...body, "properties"];
 const timing = ["clusterFile", "properties", "timing", "properties"];
 
-test.each<[path: readonly string[], value: unknown, loss: string]>([
+test.each<[path: readonly string[], value: unknown, message: string]>([
   [["commands", "run"], undefined, "run was removed"],
   [[...options, "--label"], undefined, "run --label was removed"],
   [[...options, "--nonblock", "short"], "-N", "the short flag of run --nonblock changed from -n to -N"],
@@ -72,18 +72,18 @@ test.each<[path: readonly string[], value: unknown, loss: string]>([
   [["errors", "locked", "status"], 409, "the status of error locked changed from 423 to 409"],
   [["metrics", "holdfast_claims", "labels"], [], "holdfast_claims: the label state was removed"],
   [[...timing, "tickMs"], undefined, "cluster file.timing.tickMs was removed"],
-])("setting %j to %j is reported as a breaking change", (path, value, loss) => {
+])("setting %j to %j is reported as a breaking change", (path, value, message) => {
   const changed = changedAt(path, value);
 
-  expect(lossesOf(subset, changed)).toContain(loss);
+  expect(breakingChangesOf(subset, changed)).toContain(message);
   // Compared in the opposite direction, the removal becomes an addition, which is compatible.
-  if (value === undefined) expect(lossesOf(changed, subset)).toEqual([]);
+  if (value === undefined) expect(breakingChangesOf(changed, subset)).toEqual([]);
 });
 
 test("widening a request pattern is compatible, but narrowing it is a breaking change", () => {
-  const lossesWith = (pattern: string) =>
-    lossesOf(subset, changedAt([...fields, "claimId", "pattern"], pattern));
+  const breakingChangesWith = (pattern: string) =>
+    breakingChangesOf(subset, changedAt([...fields, "claimId", "pattern"], pattern));
 
-  expect(lossesWith("^[A-Za-z0-9._~-]{1,99}$")).toEqual([]);
-  expect(lossesWith("^[a-z0-9]{1,64}$")).toHaveLength(1);
+  expect(breakingChangesWith("^[A-Za-z0-9._~-]{1,99}$")).toEqual([]);
+  expect(breakingChangesWith("^[a-z0-9]{1,64}$")).toHaveLength(1);
 });

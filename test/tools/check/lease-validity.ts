@@ -7,11 +7,11 @@
 import type { Checker, Finding, History, LeaseInterval } from "./history.ts";
 import { groupBy, historyIndexOf, isConflict } from "./history-index.ts";
 
-export const beliefRule = "I10-belief";
+export const leaseValidityRule = "I10-lease-validity";
 
-export const checkBelief: Checker = (history) => {
+export const checkLeaseValidity: Checker = (history) => {
   const byName = groupBy(
-    history.beliefs.filter(({ from, to }) => to > from),
+    history.leaseIntervals.filter(({ from, to }) => to > from),
     ({ requested }) => requested.name,
   );
   return [...byName].flatMap(([name, intervals]) => checkName(history, name, intervals));
@@ -58,7 +58,7 @@ function finding(name: string, intervals: readonly LeaseInterval[], problem: str
     ({ client, claimId, fence, from, to }) => `${client} holds ${claimId} (fence ${fence}) ${from}…${to}`,
   );
   return {
-    rule: beliefRule,
+    rule: leaseValidityRule,
     detail: `overlapping leases on ${name}, ${problem}: ${holders.join("; ")}`,
     operations: [],
   };

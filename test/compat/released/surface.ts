@@ -1,7 +1,7 @@
 /**
  * Describes a build's public interface as data. That interface is what scripts, clients and dashboards rely
  * on. The data comes from the tables that Holdfast itself uses, and excludes human-readable text. `record.ts`
- * records the interface of a release, and `offer.test.ts` compares later builds with the recording.
+ * records the interface of a release, and `surface.test.ts` compares later builds with the recording.
  */
 import type { Command, Option } from "commander";
 import { errorCatalog } from "../../../src/api/errors.ts";
@@ -38,7 +38,7 @@ export interface Schema {
   readonly minProperties?: number;
 }
 
-export interface OfferedOption {
+export interface OptionSurface {
   readonly short?: string;
   readonly value: "none" | "optional" | "required";
   readonly choices?: readonly string[];
@@ -48,14 +48,14 @@ export interface OfferedOption {
   readonly hidden?: true;
 }
 
-export interface OfferedCommand {
+export interface CommandSurface {
   readonly operands: readonly {
     readonly name: string;
     readonly required: boolean;
     readonly variadic: boolean;
   }[];
   /** Keyed by long flag. */
-  readonly options: Readonly<Record<string, OfferedOption>>;
+  readonly options: Readonly<Record<string, OptionSurface>>;
 }
 
 export interface Field {
@@ -63,28 +63,28 @@ export interface Field {
   readonly schema: Schema;
 }
 
-export interface OfferedResponse {
+export interface ResponseSurface {
   readonly headers: readonly string[];
   /** Absent for a problem response, which has `codes` instead. */
   readonly schema?: Schema;
   readonly codes?: readonly string[];
 }
 
-export interface OfferedRoute {
+export interface RouteSurface {
   /** Generated clients use the operation ID as the function name. */
   readonly operationId: string;
   /** Keyed by location and name, such as `query limit`. */
   readonly parameters: Readonly<Record<string, Field>>;
   readonly body?: Field;
   /** Responses, keyed by HTTP status. */
-  readonly answers: Readonly<Record<string, OfferedResponse>>;
+  readonly answers: Readonly<Record<string, ResponseSurface>>;
 }
 
-export interface Offer {
+export interface Surface {
   /** Keyed by the full command name, such as `holdfast cluster status`. Aliases have their own entries. */
-  readonly commands: Readonly<Record<string, OfferedCommand>>;
+  readonly commands: Readonly<Record<string, CommandSurface>>;
   readonly exitCodes: Readonly<Record<string, number>>;
-  readonly routes: Readonly<Record<string, OfferedRoute>>;
+  readonly routes: Readonly<Record<string, RouteSurface>>;
   /** Response schemas, keyed by the name used in `$ref`. */
   readonly schemas: Readonly<Record<string, Schema>>;
   readonly errors: Readonly<Record<string, { readonly status: number; readonly retryable: boolean }>>;
@@ -95,7 +95,7 @@ export interface Offer {
 }
 
 /** Returns the public interface of the current sources. */
-export function offer(): Offer {
+export function currentSurface(): Surface {
   const { paths, components } = openApiDocument();
   const program = createProgram({ argv: [], ended: () => undefined }, "0.0.0");
   const operations = Object.entries(paths).flatMap(([path, methods]) =>
@@ -125,11 +125,11 @@ export function offer(): Offer {
 
 // ---- commands ---------------------------------------------------------------------------------------------
 
-function commandsOf(command: Command, fullName: string): readonly (readonly [string, OfferedCommand])[] {
+function commandsOf(command: Command, fullName: string): readonly (readonly [string, CommandSurface])[] {
   const help = command.createHelp();
   const subcommands = new Set([...command.commands, ...help.visibleCommands(command)]);
   const options = new Set([...command.options, ...help.visibleOptions(command)]);
-  const own: OfferedCommand = {
+  const own: CommandSurface = {
     operands: command.registeredArguments.map((one) => ({
       name: one.name(),
       required: one.required,
@@ -147,7 +147,7 @@ function commandsOf(command: Command, fullName: string): readonly (readonly [str
   ];
 }
 
-function optionOf(option: Option): OfferedOption {
+function optionOf(option: Option): OptionSurface {
   const { short, argChoices: choices, envVar: variable } = option;
   return {
     ...(short === undefined ? {} : { short }),
@@ -161,7 +161,7 @@ function optionOf(option: Option): OfferedOption {
 
 // ---- the API ----------------------------------------------------------------------------------------------
 
-function routeOf({ operationId, parameters, requestBody, responses }: OpenApiOperation): OfferedRoute {
+function routeOf({ operationId, parameters, requestBody, responses }: OpenApiOperation): RouteSurface {
   const body = requestBody?.content["application/json"]?.schema;
   // What a node accepts is a query's text, which OpenAPI may describe as a number.
   const id = routeIds.find((one) => operationIdOf(one) === operationId);
@@ -183,7 +183,7 @@ function routeOf({ operationId, parameters, requestBody, responses }: OpenApiOpe
   };
 }
 
-function responseOf({ headers, content }: Response): OfferedResponse {
+function responseOf({ headers, content }: Response): ResponseSurface {
   const names = Object.keys(headers);
   const [[type, { schema }] = ["", { schema: {} }]] = Object.entries(content);
   if (type !== "application/problem+json") return { headers: names, schema: stripAnnotations(schema) };

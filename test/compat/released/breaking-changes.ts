@@ -4,26 +4,26 @@
  * before, and a response schema may return more fields. All functions are pure.
  */
 import fc from "fast-check";
-import type { Field, Offer, OfferedCommand, OfferedOption, OfferedRoute, Schema } from "./offer.ts";
+import type { CommandSurface, Field, OptionSurface, RouteSurface, Schema, Surface } from "./surface.ts";
 
-type Losses = readonly string[];
+type BreakingChanges = readonly string[];
 
-export function lossesOf(old: Offer, now: Offer): Losses {
+export function breakingChangesOf(old: Surface, now: Surface): BreakingChanges {
   const taken: Comparison = { way: "taken", old: {}, now: {} };
   const given: Comparison = { way: "given", old: old.schemas, now: now.schemas };
   return [
-    ...each(old.commands, now.commands, commandLosses),
+    ...each(old.commands, now.commands, commandBreaks),
     ...each(
       old.exitCodes,
       now.exitCodes,
       (before, after, name) => changed(name, before, after),
       "exit code ",
     ),
-    ...each(old.routes, now.routes, (before, after, name) => routeLosses(before, after, { name, given })),
+    ...each(old.routes, now.routes, (before, after, name) => routeBreaks(before, after, { name, given })),
     // A named schema that no longer exists has already been compared wherever it was referenced.
     ...Object.entries(old.schemas).flatMap(([name, before]) => {
       const after = now.schemas[name];
-      return after === undefined ? [] : schemaLosses(before, after, name, given);
+      return after === undefined ? [] : schemaBreaks(before, after, name, given);
     }),
     ...each(
       old.errors,
@@ -43,7 +43,7 @@ export function lossesOf(old: Offer, now: Offer): Losses {
       ),
       ...removed(before.labels, after.labels, `${name}: the label`),
     ]),
-    ...schemaLosses(old.clusterFile, now.clusterFile, "cluster file", taken),
+    ...schemaBreaks(old.clusterFile, now.clusterFile, "cluster file", taken),
     ...each(old.variables, now.variables, (before, after, name) => changed(name, before, after)),
   ];
 }
@@ -51,41 +51,41 @@ export function lossesOf(old: Offer, now: Offer): Losses {
 function each<T>(
   old: Readonly<Record<string, T>>,
   now: Readonly<Record<string, T>>,
-  compare: (before: T, after: T, name: string) => Losses,
+  compare: (before: T, after: T, name: string) => BreakingChanges,
   at = "",
-): Losses {
+): BreakingChanges {
   return Object.entries(old).flatMap(([name, before]) => {
     const after = now[name];
     return after === undefined ? [`${at}${name} was removed`] : compare(before, after, at + name);
   });
 }
 
-function removed(old: readonly string[], now: readonly string[], what: string): Losses {
+function removed(old: readonly string[], now: readonly string[], what: string): BreakingChanges {
   return old.filter((one) => !now.includes(one)).map((one) => `${what} ${one} was removed`);
 }
 
-function changed(what: string, before: unknown, after: unknown): Losses {
+function changed(what: string, before: unknown, after: unknown): BreakingChanges {
   return before === after ? [] : [`${what} changed from ${String(before)} to ${String(after)}`];
 }
 
 // ---- commands ---------------------------------------------------------------------------------------------
 
-function commandLosses(old: OfferedCommand, now: OfferedCommand, commandName: string): Losses {
+function commandBreaks(old: CommandSurface, now: CommandSurface, commandName: string): BreakingChanges {
   const shown = Object.entries(old.options).filter(([, { hidden }]) => hidden !== true);
   return [
-    ...operandLosses(old.operands, now.operands, commandName),
-    ...each(Object.fromEntries(shown), now.options, optionLosses, `${commandName} `),
+    ...operandBreaks(old.operands, now.operands, commandName),
+    ...each(Object.fromEntries(shown), now.options, optionBreaks, `${commandName} `),
     ...Object.entries(now.options).flatMap(([name, { mandatory }]) =>
       mandatory && !old.options[name]?.mandatory ? [`${commandName} ${name} is now required`] : [],
     ),
   ];
 }
 
-function operandLosses(
-  old: OfferedCommand["operands"],
-  now: OfferedCommand["operands"],
+function operandBreaks(
+  old: CommandSurface["operands"],
+  now: CommandSurface["operands"],
   commandName: string,
-): Losses {
+): BreakingChanges {
   const isVariadic = now.at(-1)?.variadic === true;
   return [
     ...old.flatMap(({ name, variadic }, index) => {
@@ -98,27 +98,27 @@ function operandLosses(
   ];
 }
 
-function optionLosses(old: OfferedOption, now: OfferedOption, name: string): Losses {
+function optionBreaks(old: OptionSurface, now: OptionSurface, name: string): BreakingChanges {
   const isValueAccepted = old.value === now.value || (old.value === "required" && now.value === "optional");
   const { short, variable } = old;
   return [
     ...(isValueAccepted ? [] : changed(`the value of ${name}`, old.value, now.value)),
     ...(short === undefined ? [] : changed(`the short flag of ${name}`, short, now.short)),
     ...(variable === undefined ? [] : changed(`the environment variable of ${name}`, variable, now.variable)),
-    ...enumLosses(old.choices, now.choices, name, "taken"),
+    ...enumBreaks(old.choices, now.choices, name, "taken"),
   ];
 }
 
 // ---- the API ----------------------------------------------------------------------------------------------
 
-function routeLosses(
-  old: OfferedRoute,
-  now: OfferedRoute,
+function routeBreaks(
+  old: RouteSurface,
+  now: RouteSurface,
   { name: route, given }: { readonly name: string; readonly given: Comparison },
-): Losses {
+): BreakingChanges {
   return [
     ...changed(`the operationId of ${route}`, old.operationId, now.operationId),
-    ...each(old.parameters, now.parameters, fieldLosses, `${route}, `),
+    ...each(old.parameters, now.parameters, fieldBreaks, `${route}, `),
     ...Object.entries(now.parameters).flatMap(([name, { required }]) =>
       required && old.parameters[name] === undefined ? [`${route}, ${name} is now required`] : [],
     ),
@@ -128,23 +128,23 @@ function routeLosses(
         : []
       : now.body === undefined
         ? [`${route}, the body was removed`]
-        : fieldLosses(old.body, now.body, `${route}, body`)),
+        : fieldBreaks(old.body, now.body, `${route}, body`)),
     ...each(
       old.answers,
       now.answers,
       (before, after, at) => [
         ...removed(before.headers, after.headers, `${at}: the header`),
         ...removed(before.codes ?? [], after.codes ?? [], `${at}: the code`),
-        ...(before.schema === undefined ? [] : schemaLosses(before.schema, after.schema ?? {}, at, given)),
+        ...(before.schema === undefined ? [] : schemaBreaks(before.schema, after.schema ?? {}, at, given)),
       ],
       `${route}, `,
     ),
   ];
 }
 
-function fieldLosses(old: Field, now: Field, at: string): Losses {
+function fieldBreaks(old: Field, now: Field, at: string): BreakingChanges {
   const required = now.required && !old.required ? [`${at} is now required`] : [];
-  return [...required, ...schemaLosses(old.schema, now.schema, at, { way: "taken", old: {}, now: {} })];
+  return [...required, ...schemaBreaks(old.schema, now.schema, at, { way: "taken", old: {}, now: {} })];
 }
 
 // ---- schemas ----------------------------------------------------------------------------------------------
@@ -153,35 +153,35 @@ interface Comparison {
   /** `taken` for requests, `given` for responses. */
   readonly way: "taken" | "given";
   /** The named schemas that a `$ref` resolves to. */
-  readonly old: Offer["schemas"];
-  readonly now: Offer["schemas"];
+  readonly old: Surface["schemas"];
+  readonly now: Surface["schemas"];
 }
 
-function schemaLosses(old: Schema, now: Schema, at: string, by: Comparison): Losses {
-  // Named schemas are compared once, in `lossesOf`.
+function schemaBreaks(old: Schema, now: Schema, at: string, by: Comparison): BreakingChanges {
+  // Named schemas are compared once, in `breakingChangesOf`.
   if (old.$ref !== undefined && old.$ref === now.$ref) return [];
   const [before, after] = [resolved(old, by.old), resolved(now, by.now)];
-  if (before.oneOf === undefined && after.oneOf === undefined) return plainLosses(before, after, at, by);
+  if (before.oneOf === undefined && after.oneOf === undefined) return plainBreaks(before, after, at, by);
   return (before.oneOf ?? [before]).flatMap((one, index) => {
     const tries = (after.oneOf ?? [after]).map((other) =>
-      schemaLosses(one, other, `${at}, kind ${index + 1}`, by),
+      schemaBreaks(one, other, `${at}, kind ${index + 1}`, by),
     );
-    return tries.some((losses) => losses.length === 0) ? [] : (tries[index] ?? tries[0] ?? []);
+    return tries.some((breaks) => breaks.length === 0) ? [] : (tries[index] ?? tries[0] ?? []);
   });
 }
 
-function resolved(schema: Schema, named: Offer["schemas"]): Schema {
+function resolved(schema: Schema, named: Surface["schemas"]): Schema {
   return schema.$ref === undefined ? schema : (named[schema.$ref.replace(/.*\//, "")] ?? {});
 }
 
-function plainLosses(old: Schema, now: Schema, at: string, by: Comparison): Losses {
+function plainBreaks(old: Schema, now: Schema, at: string, by: Comparison): BreakingChanges {
   // Every value that the narrow schema allows must be allowed by the wide one.
   const [wide, narrow] = by.way === "taken" ? [now, old] : [old, now];
   const required = (wide.required ?? []).filter((name) => !narrow.required?.includes(name));
   const isClosed = wide.additionalProperties === false && narrow.additionalProperties !== false;
   return [
     ...(isTypeWithin(narrow, wide) ? [] : changed(`the type of ${at}`, old.type, now.type)),
-    ...enumLosses(old.enum, now.enum, at, by.way),
+    ...enumBreaks(old.enum, now.enum, at, by.way),
     ...(isPatternWithin(narrow, wide) ? [] : changed(`the pattern of ${at}`, old.pattern, now.pattern)),
     ...bounds.flatMap((bound) =>
       isBoundWithin(narrow, wide, bound) ? [] : changed(`${bound} of ${at}`, old[bound], now[bound]),
@@ -189,15 +189,15 @@ function plainLosses(old: Schema, now: Schema, at: string, by: Comparison): Loss
     ...each(
       { ...old.properties },
       { ...now.properties },
-      (before, after, name) => schemaLosses(before, after, name, by),
+      (before, after, name) => schemaBreaks(before, after, name, by),
       `${at}.`,
     ),
     ...required.map((name) => `${at}.${name} ${by.way === "taken" ? "is now required" : "is now optional"}`),
     ...(isClosed ? [`${at} no longer accepts additional fields`] : []),
     ...(old.additionalProperties && now.additionalProperties
-      ? schemaLosses(old.additionalProperties, now.additionalProperties, `${at}.*`, by)
+      ? schemaBreaks(old.additionalProperties, now.additionalProperties, `${at}.*`, by)
       : []),
-    ...(old.items === undefined ? [] : schemaLosses(old.items, now.items ?? {}, `${at}[]`, by)),
+    ...(old.items === undefined ? [] : schemaBreaks(old.items, now.items ?? {}, `${at}[]`, by)),
   ];
 }
 
@@ -210,12 +210,12 @@ function isTypeWithin(narrow: Schema, wide: Schema): boolean {
 }
 
 /** Enums may gain values, even in responses, just as responses may gain fields. */
-function enumLosses(
+function enumBreaks(
   old: readonly string[] | undefined,
   now: readonly string[] | undefined,
   at: string,
   way: Comparison["way"],
-): Losses {
+): BreakingChanges {
   if (now === undefined) return [];
   if (old === undefined) return way === "taken" ? [`${at} now accepts only ${now.join(", ")}`] : [];
   return removed(old, now, `${at}:`);
