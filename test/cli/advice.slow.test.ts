@@ -1,11 +1,6 @@
 /** The commands that the CLI's error messages recommend work. `test/e2e/limits.test.ts` runs those for limits. */
 import { afterEach, beforeEach, expect, it } from "vitest";
-import {
-  firstToken,
-  type ServerFixture,
-  securedAccess,
-  startServer,
-} from "../server/frontend/http/harness.ts";
+import { firstToken, type ServerFixture, securedAccess, startServer } from "../server/frontend/harness.ts";
 import { argumentsOf, spansIn } from "../support/manual.ts";
 import { canRunInProcess } from "./in-process.ts";
 import { run } from "./process.ts";

@@ -4,7 +4,7 @@
  */
 import { afterAll, beforeAll, expect, it } from "vitest";
 import { apiFailure } from "../../src/cli/api-failure.ts";
-import { type ServerFixture, startServer } from "../server/frontend/http/harness.ts";
+import { type ServerFixture, startServer } from "../server/frontend/harness.ts";
 
 const sessionId = "a-session-for-failures";
 let server: ServerFixture;

@@ -1,11 +1,6 @@
 /** An operator ends hand-backs through the CLI and HTTP, on a node that forgets ended claims and sessions at once. */
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest";
-import {
-  firstToken,
-  type ServerFixture,
-  securedAccess,
-  startServer,
-} from "../server/frontend/http/harness.ts";
+import { firstToken, type ServerFixture, securedAccess, startServer } from "../server/frontend/harness.ts";
 import { argumentsOf } from "../support/manual.ts";
 import { run } from "./process.ts";
 import { createStub } from "./stub.ts";

@@ -1,7 +1,7 @@
 /** The commands that a restore prints put the new cluster right. */
 import { join } from "node:path";
 import { expect, it, onTestFinished } from "vitest";
-import { openFrames } from "../server/frontend/http/frame-client.ts";
+import { openFrames } from "../server/frontend/frame-client.ts";
 import { Cluster, holdfast } from "../support/cluster.ts";
 import { argumentsOf } from "../support/manual.ts";
 import { until } from "../support/wait.ts";

@@ -1,6 +1,6 @@
 /** Kills the leader while clients are spread across all nodes of the cluster. */
 import { afterAll, beforeAll, expect, it } from "vitest";
-import { type FrameClient, openFrames } from "../server/frontend/http/frame-client.ts";
+import { type FrameClient, openFrames } from "../server/frontend/frame-client.ts";
 import { Cluster } from "../support/cluster.ts";
 
 let cluster: Cluster;

@@ -4,7 +4,7 @@ import { connect, type Socket } from "node:net";
 import { join } from "node:path";
 import { expect, onTestFinished } from "vitest";
 import { run } from "../cli/process.ts";
-import { openFrames } from "../server/frontend/http/frame-client.ts";
+import { openFrames } from "../server/frontend/frame-client.ts";
 import { Cluster } from "../support/cluster.ts";
 import { argumentsOf } from "../support/manual.ts";
 import { until } from "../support/wait.ts";

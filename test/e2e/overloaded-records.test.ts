@@ -2,7 +2,7 @@
 import { expect, it, onTestFinished } from "vitest";
 import { present } from "../../src/base/assert.ts";
 import { endAll, start } from "../cli/process.ts";
-import { openFrames } from "../server/frontend/http/frame-client.ts";
+import { openFrames } from "../server/frontend/frame-client.ts";
 import { Cluster } from "../support/cluster.ts";
 import { until } from "../support/wait.ts";
 

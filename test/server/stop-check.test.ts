@@ -4,7 +4,7 @@ import type { AddressInfo } from "node:net";
 import { describe, expect, it, onTestFinished, vi } from "vitest";
 import { noMembers } from "../../src/core/raft/configuration.ts";
 import { StopCheck } from "../../src/server/stop-check.ts";
-import { appFor, memberOf } from "./frontend/http/harness.ts";
+import { appFor, memberOf } from "./frontend/harness.ts";
 
 /** Each letter is a member, and `a` is the node under test. */
 type Members = Partial<Record<"voters" | "outgoing" | "wished" | "unready" | "down", string>>;

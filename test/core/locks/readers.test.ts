@@ -5,7 +5,7 @@ import { tableOf } from "../../../src/core/locks/packed/state.ts";
 import type { MachineState } from "../../../src/core/locks/records.ts";
 import { handlers } from "../../../src/server/frontend/handlers/routes/table.ts";
 import type { Proposal } from "../../../src/server/node/contract.ts";
-import { appFor, type MemberFixture, startMember } from "../../server/frontend/http/harness.ts";
+import { appFor, type MemberFixture, startMember } from "../../server/frontend/harness.ts";
 import { until } from "../../support/wait.ts";
 
 const holds = 20;

@@ -7,7 +7,7 @@ import { readFileSync } from "node:fs";
 import { afterEach, describe, expect, it } from "vitest";
 import { type MetricEntry, metricCatalog, metricPrefix } from "../../../src/server/metrics/catalog.ts";
 import { createMetrics, type Gauges, type Metrics } from "../../../src/server/metrics/metrics.ts";
-import { memberOf } from "../frontend/http/harness.ts";
+import { memberOf } from "../frontend/harness.ts";
 
 const pages = ["reference/metrics.md", "operations/monitoring.md"].map(
   (path) => new URL(`../../../docs/${path}`, import.meta.url),

@@ -6,7 +6,7 @@ import { appendNew, createLog } from "../../../src/core/raft/log.ts";
 import type { Entry, Heartbeat } from "../../../src/core/raft/types.ts";
 import { unreadyReasons } from "../../../src/server/frontend/handlers/routes/cluster.ts";
 import type { SnapshotMaker } from "../../../src/server/node/snapshot-maker.ts";
-import { optionsFor } from "../frontend/http/harness.ts";
+import { optionsFor } from "../frontend/harness.ts";
 import { DriverFixture } from "./harness.ts";
 
 const three = { initialMembers: ["n1@1", "n2@1", "n3@1"] };

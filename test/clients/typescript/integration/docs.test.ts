@@ -10,7 +10,7 @@ import { InMemorySpanExporter, NodeTracerProvider, SimpleSpanProcessor } from "@
 import { transformSync } from "rolldown/experimental";
 import { afterAll, beforeAll, expect, it, onTestFinished, vi } from "vitest";
 import { createHoldfast } from "../../../../src/index.ts";
-import { type ServerFixture, startServer } from "../../../server/frontend/http/harness.ts";
+import { type ServerFixture, startServer } from "../../../server/frontend/harness.ts";
 import { readManual } from "../../../support/manual.ts";
 import { freePorts } from "../../../support/ports.ts";
 import { root } from "../../../support/root.ts";

@@ -3,7 +3,7 @@ import { existsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, it } from "vitest";
 import { runInProcess } from "../../../cli/in-process.ts";
-import { type ServerFixture, startServer } from "../../../server/frontend/http/harness.ts";
+import { type ServerFixture, startServer } from "../../../server/frontend/harness.ts";
 import { temporaryDirectory } from "../../../support/temporary-directory.ts";
 import { until } from "../../../support/wait.ts";
 

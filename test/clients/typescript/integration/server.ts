@@ -4,7 +4,7 @@
  */
 import { afterEach, beforeEach } from "vitest";
 import { createHoldfast, type Holdfast, type HoldfastOptions } from "../../../../src/index.ts";
-import { delegate, type ServerFixture, startServer } from "../../../server/frontend/http/harness.ts";
+import { delegate, type ServerFixture, startServer } from "../../../server/frontend/harness.ts";
 
 export interface Delays {
   /**

@@ -5,7 +5,7 @@
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { templateOf } from "../../../../src/api/openapi.ts";
 import { type RouteId, routeIds, routeOf } from "../../../../src/api/routes.ts";
-import { appFor, followerOf, rawConnection, type ServedNode, serve, stubNode } from "./harness.ts";
+import { appFor, followerOf, rawConnection, type ServedNode, serve, stubNode } from "../harness.ts";
 
 /** The stub node throws if a request reaches it. */
 const { app } = appFor(stubNode({ status: () => followerOf(undefined) }), {

@@ -5,9 +5,9 @@
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from "vitest";
 import type { NodeStatus, NotLeading } from "../../../../src/server/node/contract.ts";
 import { until } from "../../../support/wait.ts";
-import { expectDocumented } from "./documented.ts";
-import { type FrameClient, openFrames } from "./frame-client.ts";
-import { delegate, rawConnection, type ServerFixture, startServer } from "./harness.ts";
+import { expectDocumented } from "../documented.ts";
+import { type FrameClient, openFrames } from "../frame-client.ts";
+import { delegate, rawConnection, type ServerFixture, startServer } from "../harness.ts";
 
 let server: ServerFixture;
 let client: FrameClient;

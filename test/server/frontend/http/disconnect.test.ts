@@ -13,7 +13,7 @@ import {
   rawConnection,
   type ServerFixture,
   startServer,
-} from "./harness.ts";
+} from "../harness.ts";
 
 let server: ServerFixture;
 let names = 0;

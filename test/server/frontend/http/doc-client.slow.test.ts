@@ -13,7 +13,7 @@ import {
   startServer,
   stubNode,
   urlsOf,
-} from "./harness.ts";
+} from "../harness.ts";
 
 interface Hold {
   readonly fence: number;

@@ -11,7 +11,7 @@ import { createLockState } from "../../../../src/core/locks/packed/state.ts";
 import type { HoldfastNode } from "../../../../src/server/node/contract.ts";
 import { Files, issued } from "../../../support/certificates.ts";
 import { until } from "../../../support/wait.ts";
-import { expectDocumented } from "./documented.ts";
+import { expectDocumented } from "../documented.ts";
 import {
   type ApiTestResponse,
   rawConnection,
@@ -20,7 +20,7 @@ import {
   serve,
   startServer,
   stubNode,
-} from "./harness.ts";
+} from "../harness.ts";
 
 const session = "a-session-of-mine";
 const other = "another-session-1";

@@ -10,7 +10,7 @@ import { createPrng, type Prng } from "../../../../src/base/prng.ts";
 import { scaled } from "../../../support/scale.ts";
 import { testSeed as seed } from "../../../support/seed.ts";
 import { until } from "../../../support/wait.ts";
-import { rawConnection, type ServerFixture, startServer } from "./harness.ts";
+import { rawConnection, type ServerFixture, startServer } from "../harness.ts";
 
 const concurrency = 40;
 const session = "a-session-of-mine";

@@ -15,8 +15,8 @@ import { resolveResourceName } from "../../../../src/core/locks/names.ts";
 import { scaled } from "../../../support/scale.ts";
 import { testSeed as seed } from "../../../support/seed.ts";
 import { until } from "../../../support/wait.ts";
-import { expectDocumented, seenResponses } from "./documented.ts";
-import { appFor, type MemberFixture, startMember } from "./harness.ts";
+import { expectDocumented, seenResponses } from "../documented.ts";
+import { appFor, type MemberFixture, startMember } from "../harness.ts";
 
 const session = "a-session-of-mine";
 const bugs: unknown[] = [];

@@ -5,7 +5,7 @@
 import { afterAll, beforeAll, expect, it } from "vitest";
 import { templateOf } from "../../../../src/api/openapi.ts";
 import { type RouteId, routeIds, routeOf } from "../../../../src/api/routes.ts";
-import { type ServerFixture, startServer } from "./harness.ts";
+import { type ServerFixture, startServer } from "../harness.ts";
 
 const sessionId = "a-session-of-mine";
 let server: ServerFixture;

@@ -5,7 +5,7 @@
  */
 import { afterAll, afterEach, beforeAll, describe, expect, it } from "vitest";
 import { until } from "../../../support/wait.ts";
-import { type RawConnection, rawConnection, type ServerFixture, startServer } from "./harness.ts";
+import { type RawConnection, rawConnection, type ServerFixture, startServer } from "../harness.ts";
 
 let server: ServerFixture;
 let open: RawConnection[] = [];

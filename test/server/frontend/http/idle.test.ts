@@ -1,6 +1,6 @@
 /** Tests idle keep-alive connections, such as those that load balancers keep open. */
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { rawConnection, type ServedNode, serve, stubNode } from "./harness.ts";
+import { rawConnection, type ServedNode, serve, stubNode } from "../harness.ts";
 
 const request = "GET /livez HTTP/1.1\r\nHost: 127.0.0.1\r\n\r\n";
 

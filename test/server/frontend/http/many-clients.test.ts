@@ -2,8 +2,8 @@
 import { readFileSync } from "node:fs";
 import { connect } from "node:net";
 import { expect, it } from "vitest";
-import { openFrames } from "./frame-client.ts";
-import { rawConnection, startServer } from "./harness.ts";
+import { openFrames } from "../frame-client.ts";
+import { rawConnection, startServer } from "../harness.ts";
 
 const somaxconn = "/proc/sys/net/core/somaxconn";
 

@@ -1,7 +1,7 @@
 /** Tests that any node in any state serves the generated document at GET /openapi.json. */
 import { describe, expect, it } from "vitest";
 import { openApiDocument } from "../../../../src/api/openapi.ts";
-import { serve, startServer, stubNode } from "./harness.ts";
+import { serve, startServer, stubNode } from "../harness.ts";
 
 describe("the OpenAPI document over HTTP", () => {
   it.each([

@@ -3,7 +3,7 @@ import { createHash } from "node:crypto";
 import { describe, expect, it } from "vitest";
 import type { AccessRole } from "../../../../src/api/access.ts";
 import { tokenBytes, tokenOf } from "../../../../src/api/tokens.ts";
-import { followerOf, memberOf, type ServedNode, serve, startServer, stubNode } from "./harness.ts";
+import { followerOf, memberOf, type ServedNode, serve, startServer, stubNode } from "../harness.ts";
 
 async function pageOf({ url }: Pick<ServedNode, "url">, headers: Readonly<Record<string, string>> = {}) {
   const response = await fetch(url, { headers });

@@ -4,8 +4,8 @@
  */
 import { connect } from "node:net";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { openFrames } from "./frame-client.ts";
-import { type Json, type ServerFixture, startServer } from "./harness.ts";
+import { openFrames } from "../frame-client.ts";
+import { type Json, type ServerFixture, startServer } from "../harness.ts";
 
 /**
  * The node's response budget per connection. The kernel's socket buffers hold additional bytes on top of

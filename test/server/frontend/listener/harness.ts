@@ -7,7 +7,7 @@ import type { ListenerLimits } from "../../../../src/server/frontend/listener/li
 import { defaultLimits } from "../../../../src/server/frontend/listener/limits.ts";
 import { RedisServer } from "../../../../src/server/frontend/redis/server.ts";
 import { redisOptions } from "../../../../src/server/redis-options.ts";
-import { optionsFor, type ServerFixture, startServer } from "../http/harness.ts";
+import { optionsFor, type ServerFixture, startServer } from "../harness.ts";
 
 export const token = tokenOf(new Uint8Array(tokenBytes).fill(7));
 

@@ -11,8 +11,8 @@ import {
 } from "../../../../src/server/frontend/listener/connection-slots.ts";
 import { authority, Files, issued } from "../../../support/certificates.ts";
 import { until } from "../../../support/wait.ts";
-import { openFrames } from "../http/frame-client.ts";
-import { serve } from "../http/harness.ts";
+import { openFrames } from "../frame-client.ts";
+import { serve } from "../harness.ts";
 import {
   dial,
   encoded,

@@ -1,6 +1,6 @@
 /** Tests the semaphore table on the status page's overview, as rendered by a real node. */
 import { afterAll, beforeAll, expect, it } from "vitest";
-import { type ServerFixture, startServer } from "../http/harness.ts";
+import { type ServerFixture, startServer } from "../harness.ts";
 
 let server: ServerFixture;
 

@@ -9,7 +9,7 @@ import { Keys } from "../../../../src/server/frontend/redis/keys.ts";
 import { ErrorReply, ok, type RedisReply } from "../../../../src/server/frontend/redis/reply.ts";
 import type { HoldfastNode } from "../../../../src/server/node/contract.ts";
 import { until } from "../../../support/wait.ts";
-import { delegate, type MemberFixture, startMember } from "../http/harness.ts";
+import { delegate, type MemberFixture, startMember } from "../harness.ts";
 
 const members: MemberFixture[] = [];
 

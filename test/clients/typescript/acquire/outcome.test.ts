@@ -1,0 +1,32 @@
+import { expect, it } from "vitest";
+import { createClaims } from "../../../../src/clients/typescript/protocol/claims.ts";
+import type { ApiRequest } from "../../../../src/clients/typescript/routing/try.ts";
+import { machineHost } from "../../../../src/clients/typescript/transport/host.ts";
+import { createHoldfast } from "../../../../src/index.ts";
+
+it.each([
+  ["is not sent to a node that reports no cluster ID", undefined, [undefined]],
+  ["is dropped after an older leader has rejected it", "c1", ["failed", undefined]],
+])("an outcome %s", async (_, clusterId, expected) => {
+  const sent: unknown[] = [];
+  const request = async ({ body }: ApiRequest) => {
+    sent.push(body?.["outcome"]);
+    return { status: body?.["outcome"] === undefined ? 200 : 422, text: "", body: { claimId: "c" } };
+  };
+  const claims = createClaims({ requests: { request, clusterId }, host: machineHost, timeoutMs: 1_000 });
+
+  const { status } = await claims.end({ sessionId: "s", claimId: "c" }, { outcome: "failed" });
+
+  expect([status, sent]).toEqual([200, expected]);
+});
+
+it("overdueAfterMs is rejected before any request if it is out of range, or not for one exclusive lock", async () => {
+  const holdfast = createHoldfast({ endpoints: "127.0.0.1:1" });
+  const [work, overdueAfterMs] = [() => undefined, 1_000];
+
+  await expect(holdfast.once("a", "k", { overdueAfterMs: 999 }, work)).rejects.toThrow("1 s to 400 days");
+  await expect(holdfast.withLock(["a", "b"], { overdueAfterMs }, work)).rejects.toThrow("single exclusive");
+  await expect(holdfast.withLock("a", { mode: "shared", overdueAfterMs }, work)).rejects.toThrow(TypeError);
+  await expect(holdfast.semaphore("a").withPermits({ overdueAfterMs }, work)).rejects.toThrow(TypeError);
+  await holdfast.close();
+});

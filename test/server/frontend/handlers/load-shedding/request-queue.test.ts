@@ -1,0 +1,238 @@
+/** Tests how the request queue queues and prioritizes a burst of requests. */
+import { setImmediate } from "node:timers/promises";
+import { afterEach, describe, expect, it, vi } from "vitest";
+import type { RequestClass } from "../../../../../src/api/routes.ts";
+import { LinkedList } from "../../../../../src/base/linked-list.ts";
+import {
+  type IncomingRequest,
+  RequestQueue,
+} from "../../../../../src/server/frontend/handlers/load-shedding/request-queue.ts";
+import { until } from "../../../../support/wait.ts";
+
+function arrival(handle: () => void, reject: () => void = unexpected, realm = ""): IncomingRequest {
+  return { realm: () => realm, handle, reject };
+}
+
+function unexpected(): never {
+  throw new Error("unexpected rejection");
+}
+
+/** Exhausts the time budget of the current event loop turn. */
+function exhaustBudget(queue: RequestQueue): void {
+  queue.submit(
+    "ordinary",
+    arrival(() => busyFor(15)),
+  );
+}
+
+function busyFor(ms: number): void {
+  const untilMs = performance.now() + ms;
+  while (performance.now() < untilMs);
+}
+
+it("the request queue handles a request immediately if the current event loop turn has time budget left", () => {
+  const queue = new RequestQueue(Infinity);
+  const handled: string[] = [];
+
+  queue.submit(
+    "ordinary",
+    arrival(() => handled.push("lock")),
+  );
+  queue.submit(
+    "renewal",
+    arrival(() => handled.push("renewal")),
+  );
+
+  expect(handled).toEqual(["lock", "renewal"]);
+});
+
+it("a request queue over its time budget queues requests in order, with renewals first", async () => {
+  const queue = new RequestQueue(Infinity);
+  const handled: string[] = [];
+  exhaustBudget(queue);
+
+  for (const name of ["lock 1", "renewal 1", "lock 2", "renewal 2"])
+    queue.submit(
+      name.startsWith("renewal") ? "renewal" : "ordinary",
+      arrival(() => handled.push(name)),
+    );
+  const handledImmediately = handled.length;
+  await until(() => handled.length === 4);
+
+  expect(handledImmediately).toBe(0);
+  expect(handled).toEqual(["renewal 1", "renewal 2", "lock 1", "lock 2"]);
+});
+
+it("a backlogged request queue yields to timers and handles at least one non-renewal request per event loop turn", async () => {
+  const queue = new RequestQueue(Infinity);
+  const done: string[] = [];
+  exhaustBudget(queue);
+  for (let i = 0; i < 3; i++) {
+    const renewal = (): void => {
+      busyFor(15);
+      done.push("renewal");
+    };
+    queue.submit("renewal", arrival(renewal));
+    queue.submit(
+      "ordinary",
+      arrival(() => done.push("lock")),
+    );
+  }
+
+  const ticker = setInterval(() => done.push("tick"), 1);
+  await until(() => done.filter((each) => each !== "tick").length === 6);
+  clearInterval(ticker);
+
+  const turns = done
+    .join(" ")
+    .split(/(?: ?tick)+ ?/)
+    .filter((turn) => turn !== "");
+  expect(turns).toEqual(["renewal lock", "renewal lock", "renewal lock"]);
+});
+
+it("the request queue sheds new requests when the queue delay is too long, but never sheds renewals", async () => {
+  const queue = new RequestQueue(Infinity);
+  const done: string[] = [];
+  exhaustBudget(queue);
+  queue.submit(
+    "ordinary",
+    arrival(() => done.push("first")),
+  );
+  busyFor(1_010);
+
+  queue.submit(
+    "ordinary",
+    arrival(unexpected, () => done.push("refused")),
+  );
+  queue.submit(
+    "renewal",
+    arrival(() => done.push("renewal")),
+  );
+  await until(() => done.length === 3);
+  queue.submit(
+    "ordinary",
+    arrival(() => done.push("later")),
+  );
+
+  expect(done).toEqual(["refused", "renewal", "first", "later"]);
+});
+
+it("the request queue serves callers round-robin, and sheds only the caller whose requests waited too long", async () => {
+  const queue = new RequestQueue(Infinity);
+  const done: string[] = [];
+  const submit = (realm: string) =>
+    queue.submit(
+      "ordinary",
+      arrival(
+        () => done.push(realm),
+        () => done.push(`${realm} rejected`),
+        realm,
+      ),
+    );
+  exhaustBudget(queue);
+  for (let i = 0; i < 4; i++) submit("loud");
+  busyFor(1_010);
+
+  submit("loud");
+  submit("quiet");
+  await until(() => done.length === 6);
+
+  expect(done).toEqual(["loud rejected", "loud", "quiet", "loud", "loud", "loud"]);
+});
+
+describe("while connections arrive in every event loop iteration, the request queue", () => {
+  afterEach(() => void vi.restoreAllMocks());
+
+  it("runs only renewals for one time slice, and then serves the other requests", async () => {
+    let nowMs = 0;
+    vi.spyOn(performance, "now").mockImplementation(() => nowMs);
+    const queue = new RequestQueue(Infinity);
+    const done: string[] = [];
+    queue.recordAccepted();
+    queue.submit(
+      "ordinary",
+      arrival(() => done.push(`lock at ${nowMs}`)),
+    );
+    queue.submit(
+      "renewal",
+      arrival(() => done.push(`renewal at ${nowMs}`)),
+    );
+
+    while (done.length < 2 && nowMs < 100) {
+      await setImmediate();
+      nowMs++;
+      queue.recordAccepted();
+    }
+
+    expect(done).toEqual(["renewal at 0", "lock at 50"]);
+  });
+});
+
+it("the request queue counts a request's deferred work against the time slice", () => {
+  const clock = vi.spyOn(performance, "now").mockReturnValue(0);
+  const queue = new RequestQueue(Infinity);
+  let handled = 0;
+
+  for (let i = 0; i < 100; i++) queue.submit("ordinary", { ...arrival(() => handled++), deferredMs: 0.25 });
+  clock.mockRestore();
+
+  expect(handled).toBe(40);
+});
+
+describe("a backlogged request queue", () => {
+  /** Every request uses up a time slice. */
+  function createBacklogged(bytesMax = Infinity) {
+    const turns: (() => void)[] = [];
+    const done: string[] = [];
+    let nowMs = 0;
+    const queue = new RequestQueue(bytesMax, { nowMs: () => nowMs, afterTurn: (run) => turns.push(run) });
+    const submit = (requestClass: RequestClass, name: string, more: Partial<IncomingRequest> = {}) => {
+      const handle = () => {
+        nowMs += 10;
+        done.push(name);
+      };
+      queue.submit(requestClass, { ...arrival(handle, () => done.push(`${name} rejected`)), ...more });
+    };
+    submit("ordinary", "first");
+    const drain = () => {
+      while (turns.length > 0) turns.shift()?.();
+      return done.slice(1);
+    };
+    return { submit, drain, pass: (ms: number) => (nowMs += ms) };
+  }
+
+  it("gives releases their own turn, and does not shed them for the wait of other requests", () => {
+    const { submit, drain, pass } = createBacklogged();
+    for (const name of ["a", "b", "c"]) submit("ordinary", name);
+    pass(2_000);
+
+    submit("ordinary", "d");
+    submit("release", "release");
+
+    expect(drain()).toEqual(["d rejected", "a", "release", "b", "c"]);
+  });
+
+  it("keeps one connection's acquires and releases in order, but not its renewals", () => {
+    const { submit, drain } = createBacklogged();
+    const order = new LinkedList<IncomingRequest>();
+    submit("ordinary", "other");
+
+    submit("ordinary", "acquire", { order });
+    submit("release", "cancel", { order });
+    submit("ordinary", "acquire again", { order });
+    submit("renewal", "renewal", { order });
+
+    expect(drain()).toEqual(["renewal", "other", "acquire", "cancel", "acquire again"]);
+  });
+
+  it("bounds the reserve, and shares it between callers", () => {
+    const { submit, drain } = createBacklogged(100_000);
+
+    for (let i = 0; i < 100; i++) submit("renewal", "loud", { realm: () => "loud" });
+    submit("renewal", "quiet", { realm: () => "quiet" });
+
+    const done = drain();
+    expect(done).toContain("loud rejected");
+    expect(done.filter((name) => !name.endsWith("rejected")).slice(0, 2)).toEqual(["loud", "quiet"]);
+  });
+});
