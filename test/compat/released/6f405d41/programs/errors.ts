@@ -1,15 +1,1 @@
-import { createHoldfast, HoldfastError, NotAcquiredError } from "holdfast";
-
-const [one, two] = [createHoldfast({ label: "billing@host7" }), createHoldfast({ timeoutMs: 2_000 })];
-const lock = await one.lock("orders");
-
-try {
-  await two.lock("orders", { waitMs: 100 });
-} catch (error) {
-  if (error instanceof NotAcquiredError) console.log("somebody else has it");
-  else if (error instanceof HoldfastError && error.retryable) console.log("the cluster is not there");
-  else throw error;
-}
-
-await lock.release();
-await Promise.all([one.close(), two.close()]);
+../../9d60ed4/programs/errors.ts
