@@ -5,11 +5,11 @@
  * Usage: start-child.mjs DATA...
  */
 import { writeFileSync } from "node:fs";
-import { rosterMembers } from "../../dist/base/identity.js";
-import { loadStart } from "../../dist/server/node/snapshot-loader.js";
-import { openDataDirectory } from "../../dist/server/storage/data-directory.js";
-import { DataDirectoryError } from "../../dist/server/storage/failure.js";
-import { openSnapshotFiles } from "../../dist/server/storage/snapshot-files.js";
+import { rosterMembers } from "../../../dist/base/identity.js";
+import { loadStart } from "../../../dist/server/node/snapshot-loader.js";
+import { openDataDirectory } from "../../../dist/server/storage/data-directory.js";
+import { DataDirectoryError } from "../../../dist/server/storage/failure.js";
+import { openSnapshotFiles } from "../../../dist/server/storage/snapshot-files.js";
 
 // Write synchronously, so that earlier results survive an abort.
 for (const path of process.argv.slice(2))
