@@ -8,6 +8,7 @@ import { availableParallelism } from "node:os";
 import { parseArgs } from "node:util";
 import { isMainThread, parentPort, Worker, workerData } from "node:worker_threads";
 import { present } from "../../../src/base/assert.ts";
+import { errorMessageOf } from "../../../src/base/error-message.ts";
 import { runSeed, type SeedResult } from "./components.ts";
 import { changingPlanOf, type Plan, planOf } from "./plan.ts";
 import { shrink } from "./shrink.ts";
@@ -52,36 +53,65 @@ type WorkerMessage =
  */
 const runMsMax = 10 * 60_000;
 
+const help = `Usage: npm run sim -- [options]
+
+Runs simulated clusters under faults. A seed determines its run.
+
+Many seeds:
+  --seeds N     number of seeds (default: 200)
+  --from S      first seed (default: 1)
+  --minutes M   start no seed after this time; with --seeds, the rest are reported as skipped
+  --jobs N      worker threads (default: one per core)
+  --json FILE   write the statistics to this file
+  --first       stop at the first violation, and print it as JSON
+  --until MS    with --first, simulate only this much of each seed
+
+One seed:
+  --seed S      run only this seed
+  --trace       print its plan and every event
+  --shrink      minimize a failing seed, and print the command that reproduces it
+
+Plan:
+  --plan JSON   override parts of each plan, such as '{"faults":["crash"]}'
+  --changing    enable snapshots and membership changes for every seed
+`;
+
 if (isMainThread) process.exitCode = await main();
 else await work(workerData as Share);
 
+/** Prints the error and returns undefined if an option is unknown or lacks its value. */
+function parseOptions() {
+  try {
+    return parseArgs({
+      options: {
+        seeds: { type: "string" },
+        from: { type: "string", default: "1" },
+        seed: { type: "string" },
+        trace: { type: "boolean", default: false },
+        shrink: { type: "boolean", default: false },
+        plan: { type: "string", default: "{}" },
+        changing: { type: "boolean", default: false },
+        first: { type: "boolean", default: false },
+        until: { type: "string" },
+        jobs: { type: "string", default: String(availableParallelism()) },
+        minutes: { type: "string" },
+        json: { type: "string" },
+        help: { type: "boolean", short: "h", default: false },
+      },
+    }).values;
+  } catch (error) {
+    process.stderr.write(`${errorMessageOf(error)}\nSee: npm run sim -- --help\n`);
+    return undefined;
+  }
+}
+
 async function main(): Promise<number> {
-  const { values } = parseArgs({
-    options: {
-      seeds: { type: "string" },
-      from: { type: "string", default: "1" },
-      seed: { type: "string" },
-      trace: { type: "boolean", default: false },
-      /** Minimizes a failing seed and prints the command that reproduces it. */
-      shrink: { type: "boolean", default: false },
-      /** Plan overrides as JSON, for directed runs. */
-      plan: { type: "string", default: "{}" },
-      /** Enables snapshots and membership changes for every seed. */
-      changing: { type: "boolean", default: false },
-      /** Stops at the first violation and prints it as JSON. */
-      first: { type: "boolean", default: false },
-      /** With --first: simulates only this many milliseconds of each seed. */
-      until: { type: "string" },
-      jobs: { type: "string", default: String(availableParallelism()) },
-      /**
-       * Runs seeds for this many minutes, starting at --from. With --seeds, the run stops at the first limit
-       * reached. Any remaining seeds are reported as skipped.
-       */
-      minutes: { type: "string" },
-      /** Writes the statistics to this JSON file. */
-      json: { type: "string" },
-    },
-  });
+  const values = parseOptions();
+  if (values === undefined) return 64;
+  if (values.help) {
+    process.stdout.write(help);
+    return 0;
+  }
   const overrides = { plan: JSON.parse(values.plan) as Partial<Plan>, isChanging: values.changing };
   const from = Number(values.from);
   const isTimed = values.minutes !== undefined;
