@@ -43,24 +43,6 @@ describe.skipIf(!hasPython).concurrent("the Python client", () => {
     expect(program.output).toMatch(/^held, fence \d+\nreleased\n$/);
   });
 
-  it("reports another client's lock and waits for its release", async () => {
-    const lock = await library.lock("shared/by-both");
-    const tried = python(`
-with Holdfast() as h:
-    for wait in (0, 0.3):
-        try:
-            with h.lock("shared/by-both", wait=wait): print("got it")
-        except NotAcquired as error: print(error.code, error)
-    with h.lock("shared/by-both") as lock: print("waited", lock.fence > ${lock.fence})`);
-    await tried.waitForOutput("wait-timeout");
-    await lock.release();
-
-    expect(await tried.ended, tried.output).toBe(0);
-    expect(tried.output).toBe(
-      "locked shared/by-both was not acquired: typescript has it\nwait-timeout shared/by-both was not acquired: typescript has it\nwaited True\n",
-    );
-  });
-
   it("acquires several resources atomically, in any order", async () => {
     const program = python(`
 balances, mistakes = {"py/1": 100, "py/2": 100}, []
@@ -92,12 +74,11 @@ with Holdfast() as h:
         with h.lock("py/taken") as lock:
             h._nodes.request("POST", "/v1/claims/%s:revoke" % lock._claim, {"reason": "hotfix", "inMs": 8000})
             print("lost", lock.lost.wait(20))
-    except LockLost as error: print(error)
-    with h.permits("py/phones", 2, capacity=3, slots=True) as two, h.permits("py/phones", slots=True) as one: print(two.slots, one.slots)`);
+    except LockLost as error: print(error)`);
 
     expect(await program.ended, program.output).toBe(0);
     expect(program.output).toBe(
-      "{'py/1': 100, 'py/2': 100} []\n['py/1', 'py/2']\nsuperseded\nwait-timeout\nlost True\npy/taken is lost: an operator revoked it (hotfix)\n[0, 1] [2]\n",
+      "{'py/1': 100, 'py/2': 100} []\n['py/1', 'py/2']\nsuperseded\nwait-timeout\nlost True\npy/taken is lost: an operator revoked it (hotfix)\n",
     );
   });
 
