@@ -789,7 +789,6 @@ export const anyQuery: Schema = { type: "object" };
 
 // ---- derived types ----------------------------------------------------------------------------------------
 
-export type KeepAliveBody = Value<typeof keepAliveBody>;
 export type ReleaseBody = Value<typeof releaseBody>;
 export type StartAttemptBody = Value<typeof startAttemptBody>;
 /** Fields common to all acquire requests, for both locks and semaphores. */

@@ -6,7 +6,7 @@ import { lookup } from "node:dns/promises";
 import { isLoopback } from "./config/address.ts";
 import type { ClusterConfig, MemberConfig } from "./config/types.ts";
 
-export class LoopbackError extends Error {
+class LoopbackError extends Error {
   override readonly name = "LoopbackError";
   readonly code = "loopback";
   readonly exitCode = 78;

@@ -9,7 +9,7 @@ import { Cluster, type ClusterOptions } from "../support/cluster.ts";
 import { until } from "../support/wait.ts";
 
 /** A holder survives a stall of about half its TTL, and a busy machine can stall for two seconds. */
-export const shortTtl = "5s";
+const shortTtl = "5s";
 
 export function startShortCluster({
   defaultTtlMs = 15_000,

@@ -63,7 +63,7 @@ export function evictTo(log: RaftLog, index: LogIndex): void {
 }
 
 /** Throws if the entry is evicted or not in the log. */
-export function entryAt(log: RaftLog, index: LogIndex): Entry {
+function entryAt(log: RaftLog, index: LogIndex): Entry {
   return present(log.entries.entryAt(index - log.boundary.index - 1), `entry ${index}`);
 }
 

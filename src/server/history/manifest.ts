@@ -11,7 +11,7 @@ import { rangeFrom } from "./ranges.ts";
 import type { StoredWaits } from "./waits.ts";
 
 /** Raise this for any change that an older build would misread. Adding a field is not such a change. */
-export const journalFormat = 1;
+const journalFormat = 1;
 
 /** A sequence of segments, of which rotation removes the oldest. */
 export interface Stream {

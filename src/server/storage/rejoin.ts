@@ -14,7 +14,7 @@ import { join } from "node:path";
 import { readIdentity, writeIdentity } from "./identity.ts";
 
 /** The file that holds the times of the first and the latest rejection, in Unix milliseconds. */
-export const lateFileName = "CLUSTER-EXISTS";
+const lateFileName = "CLUSTER-EXISTS";
 const lateAfterMs = 20_000;
 
 /** Records that a member of an existing cluster rejected this directory because it is new. */

@@ -62,7 +62,7 @@ export function finish(file: UnfinishedFile): Promise<void> {
   return settled((done) => file.finish(done));
 }
 
-export function bytesOf(text: string): Uint8Array {
+function bytesOf(text: string): Uint8Array {
   return new TextEncoder().encode(text);
 }
 

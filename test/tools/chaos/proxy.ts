@@ -18,7 +18,7 @@ export interface Flow {
   readonly bytesPerSecond: number;
 }
 
-export const openFlow: Flow = { passes: "all", delayMs: 0, bytesPerSecond: Number.POSITIVE_INFINITY };
+const openFlow: Flow = { passes: "all", delayMs: 0, bytesPerSecond: Number.POSITIVE_INFINITY };
 
 /** One direction of one link. Faults may overlap, in which case the most severe effect applies. */
 export class Valve {

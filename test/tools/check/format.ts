@@ -17,7 +17,7 @@ export function formatFinding({ rule, detail }: Finding): string {
 }
 
 /** Formats the finding's operations, marked with `>`, and their neighbors. */
-export function excerpt({ operations }: History, finding: Finding): string {
+function excerpt({ operations }: History, finding: Finding): string {
   const ordered = operations.toSorted((a, b) => a.sentAt - b.sentAt || a.id - b.id);
   const named = new Set(finding.operations);
   const shown = new Set<number>();

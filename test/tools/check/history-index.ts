@@ -135,18 +135,6 @@ export function isConflict(a: ClaimTarget, b: ClaimTarget): boolean {
 }
 
 /**
- * End reasons that start a lock-delay (Guarantees §4). In these cases, the holder may be unaware of losing
- * the lock.
- */
-export const uncleanReasons: ReadonlySet<string> = new Set([
-  "session-expired",
-  "session-killed",
-  "max-hold",
-  "revoked",
-  "forced",
-]);
-
-/**
  * Returns the earliest time at which the session could have expired. Returns -Infinity if no renewal was
  * acknowledged. A TTL starts no earlier than the renewal's send time. The clock that measures the TTL runs
  * fast by at most `drift`.
@@ -252,7 +240,7 @@ function buildIndex(history: History): HistoryIndex {
   };
 }
 
-export function listIn<T>(map: Map<string, T[]>, key: string): T[] {
+function listIn<T>(map: Map<string, T[]>, key: string): T[] {
   const found = map.get(key);
   if (found !== undefined) return found;
   const list: T[] = [];

@@ -5,7 +5,7 @@
 import type { Finding, History } from "./history.ts";
 
 /** A claim is listed twice. */
-export const doubledRule = "journal-doubled";
+const doubledRule = "journal-doubled";
 /** A claim that a client saw end is not listed, lies in no gap, and was not reported as omitted. */
 export const missingRule = "journal-missing";
 /** A listed claim contradicts a response that its client received. */

@@ -27,7 +27,7 @@ export const budgetRule = "linearizability-budget";
  * The search budget per resource, in work units. The budget corresponds to about ten seconds. A typical
  * search uses 30,000 units.
  */
-export const workMax = 30_000_000;
+const workMax = 30_000_000;
 
 export const checkLinearizability: Checker = (history) =>
   historyIndexOf(history).names.flatMap((name) => checkName(history, name));
@@ -67,7 +67,7 @@ export interface Steps {
 }
 
 /** Returns the steps for one resource, unordered. */
-export function stepsOf(history: History, name: string): Steps {
+function stepsOf(history: History, name: string): Steps {
   const operationsOf = new Map<Step, readonly number[]>();
   const add = (step: Step | undefined, operations: readonly Operation[]): void => {
     if (step === undefined) return;

@@ -80,7 +80,7 @@ export function parseKillResponse(response: HistoryResponse): Exclude<Kill["resp
 }
 
 /** Parses a claim from the body of a 200 or 202 response, or from an error response's `claim` field. */
-export function parseObservedClaim(body: Body): ObservedClaim {
+function parseObservedClaim(body: Body): ObservedClaim {
   if (body["state"] === "waiting") return { kind: "waiting" };
   const fence = body["fence"] === undefined ? undefined : Number(body["fence"]);
   const claimRevision = Number(body["revision"]);

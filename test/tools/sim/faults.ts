@@ -85,10 +85,6 @@ export class Faults {
     this.grayFailures.heal();
   }
 
-  get isAnyActive(): boolean {
-    return this.#active.size > 0;
-  }
-
   /** Picks the leader half of the time, because most faults are most disruptive when they hit the leader. */
   #victim(random: Prng): SimMember {
     const { members } = this.#world;

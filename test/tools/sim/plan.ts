@@ -173,7 +173,7 @@ export const faultKinds = [
 export type FaultKind = (typeof faultKinds)[number];
 
 /** Faults that must not depose a healthy leader. */
-export const calmFaults: readonly FaultKind[] = [
+const calmFaults: readonly FaultKind[] = [
   "reset",
   "client-crash",
   "client-pause",
@@ -437,7 +437,7 @@ export const grayFailurePlan: Partial<Plan> = {
 };
 
 /** Overrides for a plan in which only load threatens a holder. A full log would reject renewals too. */
-export const overloadedPlan: Partial<Plan> = {
+const overloadedPlan: Partial<Plan> = {
   isOverloaded: true,
   clients: 2,
   threads: 2,
@@ -471,7 +471,7 @@ export const overloadedMutantPlan: Partial<Plan> = {
   redis: 0,
 };
 
-export function isGrayFailure(kind: FaultKind): kind is (typeof grayFailureKinds)[number] {
+function isGrayFailure(kind: FaultKind): kind is (typeof grayFailureKinds)[number] {
   return (grayFailureKinds as readonly FaultKind[]).includes(kind);
 }
 

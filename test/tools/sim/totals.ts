@@ -73,7 +73,7 @@ export function perSecond({ operations, ms }: Traffic): number {
 }
 
 /** Runs that miss any of these thresholds fail, even without a violation. */
-export const floors = {
+const floors = {
   /**
    * The minimum number of completed operations per second. One minimum applies before the first fault, and
    * the other during faults that leave a quorum available.
@@ -125,7 +125,7 @@ export const reconfigurationEvents: readonly string[] = [
  * Events that must occur in 100 seeds, as must every fault kind. CI's seeds vary, so list an event only if at
  * least 7% of the seeds have it. `npm run sim` prints that count.
  */
-export const commonEvents: readonly string[] = [
+const commonEvents: readonly string[] = [
   "a pipeline ended",
   "a program is told LockLostError",
   "a program is told NotAcquiredError",
@@ -215,7 +215,7 @@ export const commonEvents: readonly string[] = [
 ];
 
 /** Events that must occur in 1,000 seeds. At least 0.7% of the seeds have each. */
-export const rareEvents: readonly string[] = [
+const rareEvents: readonly string[] = [
   "a wait was served by another step",
   "crash: unsynced bytes zeroed",
   "damaged member refused",

@@ -8,7 +8,7 @@ import type { Prng } from "../../../../src/base/prng.ts";
 import { encoded } from "./harness.ts";
 
 /** The name prefix that this test's tokens have permissions for. */
-export const prefix = "app/";
+const prefix = "app/";
 
 const sizes = [0, 1, 8, 40, 500, 4_000, 4_000, 16_000, 64_000, 300_000, 2_000_000];
 

@@ -141,7 +141,7 @@ function tokenView(token: Token, { settings, shares }: View["state"]): TokenView
   };
 }
 
-export function expiryOf(wallMs: number | undefined): { readonly expiresAt?: string } {
+function expiryOf(wallMs: number | undefined): { readonly expiresAt?: string } {
   return wallMs === undefined ? {} : { expiresAt: wallTime(wallMs) };
 }
 
