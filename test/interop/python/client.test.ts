@@ -67,6 +67,8 @@ with Holdfast() as h:
         each = threading.Thread(target=older)
         each.start()
         while h._nodes.request("GET", "/v1/locks/py%2Fdeploy")[1]["queueLength"] == 0: time.sleep(0.01)
+        try: Holdfast().lock("py/deploy", wait=0).__enter__()
+        except NotAcquired as error: print(error.code)
         try: Holdfast().lock("py/deploy", wait=1, latest="web").__enter__()
         except NotAcquired as error: print(error.code)
         each.join()
@@ -78,7 +80,7 @@ with Holdfast() as h:
 
     expect(await program.ended, program.output).toBe(0);
     expect(program.output).toBe(
-      "{'py/1': 100, 'py/2': 100} []\n['py/1', 'py/2']\nsuperseded\nwait-timeout\nlost True\npy/taken is lost: an operator revoked it (hotfix)\n",
+      "{'py/1': 100, 'py/2': 100} []\n['py/1', 'py/2']\nlocked\nsuperseded\nwait-timeout\nlost True\npy/taken is lost: an operator revoked it (hotfix)\n",
     );
   });
 
