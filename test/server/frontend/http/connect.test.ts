@@ -213,7 +213,8 @@ describe("a WebSocket connection", () => {
     const requestCount = 3_000;
     for (let n = 0; n < requestCount; n++) slow.send({ n, method: "GET", path: "/v1/cluster" });
     slow.socket.resume();
-    await slow.responseTo(requestCount - 1);
+    // On a busy machine, the node rejects the last requests before it has served the first.
+    await until(() => slow.frames.flat().length >= requestCount);
     expect(slow.frames.flat()).toHaveLength(requestCount);
     await small.close();
   });
