@@ -18,7 +18,8 @@ export function startShell(
   isNested: boolean,
   file = "/bin/sh",
 ): Shell | undefined {
-  const { NODE_OPTIONS: _, ...env } = process.env;
+  // In Bash, TMOUT ends a `read` as if the run had been killed.
+  const { NODE_OPTIONS: _options, TMOUT: _timeout, ...env } = process.env;
   try {
     const child = spawn(file, ["-c", script, ...args], {
       stdio: ["pipe", "pipe", "ignore"],

@@ -106,6 +106,16 @@ for (const shell of ["dash", "bash", "busybox"]) {
       expect([await watchdog.end(), pids.map(isStopped), own()]).toEqual([false, [false, false], []]);
     });
 
+    it("ignores an exported TMOUT, which would end a read", async () => {
+      vi.stubEnv("TMOUT", "1");
+      const { own } = await watch();
+      const before = own();
+
+      await pause(1_500);
+
+      expect(own()).toEqual(before);
+    });
+
     it("takes its timer with it if it is killed", async () => {
       const { pids, own } = await watch({ isNested: true });
 
