@@ -280,7 +280,10 @@ export class SimMember {
         },
         probe: (member) => this.#o.probe(this, member),
         peers: () => this.#o.peers(this),
-        problems: () => (this.#o.traits.hasWrongClock ? ["clock-offset"] : []),
+        problems: () => [
+          ...(this.#o.traits.hasWrongClock ? ["clock-offset" as const] : []),
+          ...(this.#o.traits.hasIssuerKeys === false ? ["issuer-keys" as const] : []),
+        ],
         trace: (event) => {
           if (event.kind === "snapshot-begun") this.snapshotSinceMs = scheduler.now;
           if (event.kind === "snapshot-made") this.snapshotSinceMs = undefined;
@@ -451,7 +454,11 @@ export class SimMember {
       randomHex: (bytes) =>
         Array.from({ length: bytes }, () => random.between(0, 255).toString(16).padStart(2, "0")).join(""),
     };
-    const { jobsMax, noteBytesMax } = this.#o.traits;
+    const { jobsMax, noteBytesMax, hasIssuerKeys, requests = defaultLimits.requests } = this.#o.traits;
+    const access = this.#o.access && {
+      ...this.#o.access,
+      ...(hasIssuerKeys !== undefined && { jwts: jwtVerifier(hasIssuerKeys) }),
+    };
     const options: HttpServerOptions = {
       name: this.#o.name,
       node: () => this.#driver,
@@ -461,14 +468,15 @@ export class SimMember {
       ...(jobsMax !== undefined && { jobsMax }),
       ...(noteBytesMax !== undefined && { noteBytesMax }),
       bodyBytes: 65_536,
-      access: () => this.#o.access,
+      access: () => access,
       batchBytes: 1_048_576,
       connections: 10_000,
       internalError: (error) => {
         throw error;
       },
     };
-    if (!this.#o.isOverloaded) return createContext(options, defaultLimits, host, immediateQueue);
+    if (!this.#o.isOverloaded)
+      return createContext(options, { ...defaultLimits, requests }, host, immediateQueue);
     const limits = { ...defaultLimits, requests: 30, pendingFrames: 20, queuedBytes: 40_000 };
     // Simulated time stands still during a turn. Each reading of this clock stands for a request's work.
     let workMs = 0;
@@ -649,5 +657,13 @@ function createCheckedMaker(files: SnapshotFiles): SnapshotMaker {
         throw new Violation("restart-finds-all", `the snapshot at ${job.header.last.index} has no members`);
       maker.make(job, entries, done);
     },
+  };
+}
+
+function jwtVerifier(hasKeys: boolean): AccessOptions["jwts"] {
+  const valid = { kind: "accepted", subject: "", expiresWallMs: Infinity, untilWallMs: Infinity } as const;
+  return {
+    revision: 0,
+    verify: (jwt) => (hasKeys ? { ...valid, tokenName: jwt.slice(2) } : { kind: "unknown-key", issuer: "" }),
   };
 }

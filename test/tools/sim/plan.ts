@@ -13,6 +13,10 @@ export interface MemberTraits {
   readonly noteBytesMax?: number;
   /** If true, the member reports `clock-offset`. */
   readonly hasWrongClock?: boolean;
+  /** If set, the member trusts an issuer whose JWTs are `ey` and a token's name. */
+  readonly hasIssuerKeys?: boolean;
+  /** The listener's limit on pending requests. */
+  readonly requests?: number;
 }
 
 /** Plain data, so that the command line can override fields and the shrinker can reduce them. */

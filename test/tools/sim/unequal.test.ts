@@ -1,5 +1,6 @@
 /** Whole clusters whose members differ in something that only their own host knows. */
-import { describe, expect, it } from "vitest";
+import { Cron } from "croner";
+import { describe, expect, it, onTestFinished, vi } from "vitest";
 import { usedBytes } from "../../../src/server/node/state-budget.ts";
 import type { SimHttpResponse, SimMember } from "./member.ts";
 import type { MemberTraits } from "./plan.ts";
@@ -36,15 +37,16 @@ class UnequalCluster extends Scene {
     );
     this.until(() => responses.length > 0, 10_000);
     const response = responses[0] as SimHttpResponse;
-    return /leader|indeterminate/.test(String(response.body["code"]))
-      ? this.send(token, path, body, method)
-      : response;
+    if (!/leader|indeterminate/.test(String(response.body["code"]))) return response;
+    this.advance(50);
+    return this.send(token, path, body, method);
   }
 
   /** Creates an access token with one session. */
-  caller(name: string) {
+  caller(name: string, usesJwt = false) {
     const grants = [{ role: "acquire", names: "*" }];
-    const token = String(this.send(operatorToken, `tokens/${name}`, { grants }, "PUT").body["token"]);
+    const secret = String(this.send(operatorToken, `tokens/${name}`, { grants }, "PUT").body["token"]);
+    const token = usesJwt ? `ey${name}` : secret;
     const { sessionId } = this.send(token, "sessions", { ttlMs: 600_000 }).body;
     const send = (path: string, body: object, method?: string) =>
       this.send(token, path, { sessionId, ...body }, method).status;
@@ -54,13 +56,37 @@ class UnequalCluster extends Scene {
       send(`claims/${lock}:reserve-note`, { note: "today" }),
       send(`claims/${lock}:start-attempt`, { attemptId: lock, overdueAfterMs: 60_000 }),
     ];
-    const finishJob = (lock: string) => [
-      send(`claims/${lock}:note`, { note: "today", once: true, attemptId: lock }),
+    const finishJob = (lock: string, note = "today") => [
+      send(`claims/${lock}:note`, { note, once: true, attemptId: lock }),
       send(`claims/${lock}`, { outcome: "succeeded" }, "DELETE"),
     ];
     return {
       startJob,
       finishJob,
+      acquire,
+      renew: () => this.send(token, `sessions/${sessionId}:keepalive`, {}).status,
+      /** Leaves a long poll pending. */
+      wait: (lock: string) =>
+        this.leader.request(
+          {
+            method: "POST",
+            target: "/v1/claims",
+            headers: { "holdfast-token": token },
+            body: { sessionId, lock, waitMs: 60_000 },
+          },
+          () => undefined,
+        ),
+      /** Starts the job of 03:00 now. */
+      startNightly: (claimId: string, timeZone: string) => {
+        send("claims", { lock: "nightly", claimId });
+        const schedule = { expression: "0 3 * * *", timeZone, startedAtMs: Date.now() };
+        const { body } = this.send(token, `claims/${claimId}:start-attempt`, {
+          sessionId,
+          attemptId: claimId,
+          schedule,
+        });
+        return body;
+      },
       runJob: (lock: string) => [...startJob(lock), ...finishJob(lock)],
       /** Leaks locks for three seconds, and returns the last status. */
       leak: () =>
@@ -160,4 +186,73 @@ it.each([
   cluster.advance(30_000);
 
   expect(cluster.count("leader elected") - before).toBe(Number(yields));
+});
+
+it("a leader without an issuer's keys yields, and a job with a JWT then finishes", () => {
+  const cluster = new UnequalCluster(
+    [true, false, true].map((hasIssuerKeys) => ({ hasIssuerKeys })),
+    0,
+  );
+  const { startJob, finishJob } = cluster.caller("ci", true);
+  const started = startJob("job");
+
+  cluster.transferTo(1);
+
+  expect([...started, ...finishJob("job")]).toEqual(succeeded);
+  expect(cluster.leader.name).not.toBe(cluster.member(1).name);
+});
+
+it("a job renews and finishes under a new leader whose lower limit on requests is used up", () => {
+  const cluster = new UnequalCluster([{}, { requests: 4 }, {}], 0);
+  const { startJob, finishJob, acquire, renew, wait } = cluster.caller("cron");
+  cluster.caller("other").acquire("busy");
+  const started = startJob("job");
+
+  cluster.transferTo(1);
+  for (let i = 0; i < 4; i++) wait("busy");
+
+  expect([acquire("new"), renew()]).toEqual([503, 200]);
+  expect([...started, ...finishJob("job")]).toEqual(succeeded);
+  cluster.world.crash(cluster.leader, 1e9);
+  expect(acquire("new")).toBe(200);
+});
+
+describe("with one member's zone rules an hour behind", () => {
+  const [zone, key] = ["America/Phoenix", "2023-11-14T10:00:00Z"];
+
+  /** Member 1 has the odd rules. It is 03:00 by those of the others. */
+  function start(leader: number) {
+    const cluster = new UnequalCluster([], leader);
+    onTestFinished(() => void vi.restoreAllMocks());
+    vi.spyOn(Date, "now").mockReturnValue(Date.parse(key));
+    for (const method of ["nextRun", "previousRuns"] as const) {
+      const original = Cron.prototype[method];
+      vi.spyOn(Cron.prototype, method).mockImplementation(function (this: Cron, ...args: unknown[]) {
+        if (cluster.leader === cluster.member(1)) this.options.timezone = "Etc/GMT+8";
+        return Reflect.apply(original, this, args);
+      });
+    }
+    return { cluster, ...cluster.caller("cron") };
+  }
+
+  it("a job finishes under that member, which then skips a spare host's run with a warning", () => {
+    const { cluster, startNightly, finishJob } = start(0);
+    expect(startNightly("a", zone)).toMatchObject({ due: true, jobKey: key, warnings: [] });
+
+    cluster.transferTo(1);
+
+    expect(finishJob("a", key)).toEqual([200, 200]);
+    expect(startNightly("b", zone)).toMatchObject({ due: false, warnings: [{ code: "late-start" }] });
+  });
+
+  it("a job that starts under that member warns, and is due again under the next leader", () => {
+    const { cluster, startNightly, finishJob } = start(1);
+    const jobKey = "2023-11-13T11:00:00Z";
+    expect(startNightly("a", zone)).toMatchObject({ due: true, jobKey, warnings: [{ code: "late-start" }] });
+
+    cluster.transferTo(0);
+
+    expect(finishJob("a", jobKey)).toEqual([200, 200]);
+    expect(startNightly("b", zone)).toMatchObject({ due: true, jobKey: key });
+  });
 });
