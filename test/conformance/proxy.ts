@@ -40,6 +40,8 @@ export const hostNameOf = (index: number): string => `n${index + 1}.h.test`;
 
 export class ClientProxy {
   responseDelayMs = 0;
+  /** Replaces the value in keepalive responses. */
+  keepAliveNodes: 1 | undefined;
   /** Totals since the start. Requests are counted by their responses, because a client masks its frames. */
   readonly used = { connections: 0, requests: 0 };
   /** If set, new connections are reset. */
@@ -203,6 +205,7 @@ export class ClientProxy {
     this.used.requests += text.match(/^HTTP\/1\.1 [2-5]|\{"n":\d+,/g)?.length ?? 0;
     // All ports have five digits, so the lengths in headers and frames stay correct.
     for (const [nodeUrl, url] of this.#urls) text = text.replaceAll(nodeUrl, url);
+    if (this.keepAliveNodes) text = text.replace(/(?<="keepAliveNodes":)\d/g, `${this.keepAliveNodes}`);
     const trigger = [...this.#triggers].find(({ pattern }) => pattern.test(text));
     if (trigger?.drops === true) this.#close(link);
     else if (trigger?.delayMs) setTimeout(() => link.client.write(text, "latin1"), trigger.delayMs);

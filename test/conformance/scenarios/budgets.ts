@@ -4,7 +4,7 @@ import { pause } from "../../support/wait.ts";
 import { dropPacketsAt } from "../black-hole.ts";
 import { succeeded } from "../driver.ts";
 import type { ClientProxy } from "../proxy.ts";
-import { type Scenario, startCluster } from "../scene.ts";
+import { type Scenario, shortTtlMs, startCluster } from "../scene.ts";
 
 const defaultTtlMs = 15_000;
 
@@ -77,6 +77,23 @@ function budgetsWith(delayMs: number): readonly Scenario[] {
 export const budgets: readonly Scenario[] = [
   ...budgetsWith(0),
   ...budgetsWith(2_000),
+  {
+    title: "does not keep reconnecting during a wait while the cluster is short of connections",
+    isCostly: true,
+    needs: ["failover"],
+    async run(scene) {
+      const { url } = await scene.cluster.leader();
+      const { client, proxy } = await scene.client({ nodeUrls: [url], ttlMs: shortTtlMs });
+      proxy.keepAliveNodes = 1;
+      await scene.operator.compete(scene.name("a"));
+      client.request(scene.name("a"));
+      await scene.untilQueued(scene.name("a"));
+
+      await pause(20_000);
+
+      expect(proxy.used.connections).toBeLessThanOrEqual(6);
+    },
+  },
   {
     title:
       "gets its first lock within a short timeout although a firewall drops the packets to most endpoints",

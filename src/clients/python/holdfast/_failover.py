@@ -44,7 +44,7 @@ class FailoverWatch:
             raise socket.timeout
         if not others:
             self._maybe_connect_beside(attempt)
-        elif now >= self._poll_at and self._watched.setdefault(address, others) is others:
+        elif self._may_poll(address) and self._watched.setdefault(address, others) is others:
             try:
                 start_thread(lambda: self._poll(address, others[0]), "failover")
             except RuntimeError:  # Without a thread, the timeouts still apply.
@@ -58,8 +58,12 @@ class FailoverWatch:
             self._discovery.maybe_refresh(address)
         elif attempt.is_overdue:
             self._discovery.connect(True, lambda each: not each.is_same_node(address))
-        elif address.is_open and (is_settled or is_poll):
+        elif address.is_open and (is_settled or is_poll) and self._may_poll(address):
             self._discovery.maybe_grow(2)
+
+    def _may_poll(self, address: Address) -> bool:
+        """Unless a poll uses a new connection, the next keepalive may close it as surplus."""
+        return address not in self._watched and time.monotonic() >= self._poll_at
 
     def _poll(self, address: Address, other: Address) -> None:
         """The poll outlasts the slow tries, because abandoning it would close a connection."""

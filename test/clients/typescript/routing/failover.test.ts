@@ -63,7 +63,7 @@ function exchange(
         state: http === cluster.down ? "down" : "up",
       }));
       const own = { "holdfast-node": idOf(origin), "holdfast-term": String(term), ...more };
-      resolve({ status, headers: own, text: JSON.stringify({ term, leader, members }) });
+      resolve({ status, headers: own, text: JSON.stringify({ term, leader, members, keepAliveNodes: 1 }) });
     };
     const succeed = (): void => respond(200);
     ending.end = () => {
@@ -120,6 +120,31 @@ it("a waiting request polls for a new leader at most once a minute if the nodes 
 
   expect(sent.filter((line) => line.includes("afterTerm"))).toHaveLength(2);
 });
+
+it.each([
+  ["in flight", true],
+  ["rejected", false],
+])(
+  "a waiter does not reopen the connection that keepalives close while its poll is %s",
+  async (_, holdsPolls) => {
+    const requests = await clientOfSilentLeader();
+    cluster = { term: 3, leader: n1, holdsPolls, proxies: true };
+    const keepAlive = {
+      method: "POST",
+      path: "/v1/sessions/s:keepalive",
+      leaseLeftMs: 9_000,
+      onFailure() {},
+    } as const;
+
+    void requests.request({ method: "GET", path: "/v1/claims/waiting", pollMs: 25_000 });
+    for (let i = 0; i < 10; i++) {
+      await vi.advanceTimersByTimeAsync(2_000);
+      void requests.keepAlive(keepAlive);
+    }
+
+    expect(sent.filter((line) => line.endsWith("/v1/cluster"))).toEqual([`${n2} /v1/cluster`]);
+  },
+);
 
 it("a request proxied by an unresponsive follower is resent to the node that reports the follower as down", async () => {
   const requests = await clientOfSilentLeader();

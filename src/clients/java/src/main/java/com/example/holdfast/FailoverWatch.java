@@ -55,7 +55,7 @@ final class FailoverWatch {
     }
     if (others.isEmpty()) {
       maybeConnectBeside(address, tries);
-    } else if (Clock.now() >= pollAt && !polls.containsKey(address)) {
+    } else if (mayPoll(address)) {
       poll(address, others.get(0), tries.stream().mapToLong(each -> each.term).min().getAsLong());
     }
     long pauseMs = address.isOpen() ? AddressTable.SLOW_MS : AddressTable.SLOW_MS / 4;
@@ -65,13 +65,19 @@ final class FailoverWatch {
   /** A new client's slow call is no reason, because its whole fleet may be starting. */
   private void maybeConnectBeside(Address address, List<Try> tries) {
     boolean hasPoll = tries.stream().anyMatch(each -> each.request.heldMs > 0);
+    boolean isSettled = Clock.now() - nodes.respondedAt > Try.OVERDUE_MS_MAX;
     if (hasPoll && nodes.discoverAt == 0) { // Its first request is a long poll.
       cluster.discovery.maybeRefresh(address);
     } else if (tries.stream().anyMatch(Try::isOverdue)) {
       cluster.discovery.connect(true, each -> !each.isSameNode(address));
-    } else if (address.isOpen() && (hasPoll || Clock.now() - nodes.respondedAt > Try.OVERDUE_MS_MAX)) {
+    } else if (address.isOpen() && (hasPoll || isSettled) && mayPoll(address)) {
       cluster.discovery.maybeGrow(2);
     }
+  }
+
+  /** Unless a poll uses a new connection, the next keepalive may close it as surplus. */
+  private boolean mayPoll(Address address) {
+    return Clock.now() >= pollAt && !polls.containsKey(address);
   }
 
   private void poll(Address address, Address other, long afterTerm) {
