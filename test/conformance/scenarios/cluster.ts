@@ -54,6 +54,22 @@ export const cluster: readonly Scenario[] = [
     },
   },
   {
+    title: "keeps its lock when its only endpoint fails before the first keepalive",
+    isCostly: true,
+    needs: ["failover"],
+    async run(scene) {
+      const ttlMs = 15_000;
+      const nodeUrls = [scene.cluster.node("n1").url];
+      const { client, proxy } = await scene.client({ nodeUrls, ttlMs });
+      const [hold] = await Promise.all([client.lock(scene.name("a")), proxy.response(/"members"/)]);
+
+      proxy.partition(nodeUrls);
+      await pause(ttlMs);
+
+      expect(await client.holds(hold)).toBe(true);
+    },
+  },
+  {
     title: "continues when the leader goes silent",
     needs: ["failover"],
     cluster: startCluster,

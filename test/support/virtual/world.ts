@@ -18,6 +18,7 @@ import { type TestClusterOptions, VirtualCluster, type VirtualHost } from "../..
 export interface SentRequest {
   /** A verb such as `keepalive`, or else the method and collection, such as `DELETE claims`. */
   readonly kind: string;
+  readonly origin: string;
   readonly path: string;
   readonly body: Record<string, unknown>;
   readonly atMs: number;
@@ -151,9 +152,9 @@ export class VirtualProcess {
   }
 
   #exchange(url: string, request: ClientHttpRequest): Promise<ClientHttpResponse> {
-    const { pathname: path } = new URL(url);
+    const { origin, pathname: path } = new URL(url);
     const kind = path.split(":")[1] ?? `${request.method} ${path.split("/")[2]}`;
-    const sent = { kind, path, body: JSON.parse(request.body ?? "{}"), atMs: this.#world.nowMs };
+    const sent = { kind, origin, path, body: JSON.parse(request.body ?? "{}"), atMs: this.#world.nowMs };
     return new Promise((resolve, reject) => {
       if (this.#hasExited) return;
       this.requests.push(sent);

@@ -26,6 +26,7 @@ import {
 import { createTokenSource } from "./token-supplier.ts";
 
 type CreateHost = (trust: Pick<ClientHost, "ca" | "token">) => ClientHost;
+type SessionMessage = Renewal | LeaseSnapshot | Pick<RenewalTask, "endpoints">;
 
 /** What the thread's sessions share. */
 interface ThreadState {
@@ -69,7 +70,7 @@ export function serveRenewals(
   };
 }
 
-function requestsTo({ clock, createHost, known, reports }: ThreadState, task: RenewalTask): Requests {
+function requestsTo({ clock, createHost, known }: ThreadState, task: RenewalTask): Requests {
   const { configured: endpoints, clusterId, isAnonymous, lease, trust, hasSupplier, port } = task;
   const create = (token: ClientHost["token"]): Requests => {
     if (task.acceptedToken !== undefined) fallbackOf(token)?.accept(task.acceptedToken);
@@ -81,9 +82,6 @@ function requestsTo({ clock, createHost, known, reports }: ThreadState, task: Re
       isAnonymous,
       timeoutMs: lease.leaseMs,
       learnEveryMs,
-      onMembers: () => {
-        for (const report of reports) report();
-      },
       host,
     });
     requests.adopt(task.endpoints, task.origin);
@@ -97,7 +95,13 @@ function requestsTo({ clock, createHost, known, reports }: ThreadState, task: Re
       ? shared
       : create(trust.token);
   known.set(key, requests);
+  maybeAdopt(requests, task.endpoints);
   return requests;
+}
+
+/** Once the thread knows any members, its keepalives keep them more current than the main thread's. */
+function maybeAdopt(requests: Requests, endpoints: readonly string[]): void {
+  if (requests.members.length === 0) requests.adopt(endpoints);
 }
 
 function requestToken(port: MessagePort): Promise<string> {
@@ -115,7 +119,7 @@ function requestToken(port: MessagePort): Promise<string> {
 function renew(thread: ThreadState, task: RenewalTask): void {
   const { clock, mainClock, reports } = thread;
   const { port, sessionId, maxStallMs } = task;
-  const pending = [...pendingMessages<Renewal | LeaseSnapshot>(port)];
+  const pending = [...pendingMessages<SessionMessage>(port)];
   const start = pending.findLast((message) => "lease" in message) ?? task;
   for (const [file, content] of task.credentialFiles)
     if (!credentialFiles.has(file)) credentialFiles.set(file, content);
@@ -152,8 +156,9 @@ function renew(thread: ThreadState, task: RenewalTask): void {
     } satisfies LeaseReport);
   };
 
-  const handleMessage = (message: Renewal | LeaseSnapshot | string): void => {
+  const handleMessage = (message: SessionMessage | string): void => {
     if (typeof message === "string" || "lease" in message) return;
+    if ("endpoints" in message) return maybeAdopt(requests, message.endpoints);
     const { renewal, seen } = message;
     void keeper.renew(seen === undefined ? {} : { seen }).then(() => {
       renewals = Math.max(renewals, renewal);
@@ -167,6 +172,7 @@ function renew(thread: ThreadState, task: RenewalTask): void {
     reports.delete(report);
     ended.abort();
   });
+  port.on("close", requests.onMembers(report));
   reports.add(report);
   let reported: Lease | undefined;
   const reportIfChanged = (lease: Lease): void => {

@@ -166,3 +166,19 @@ it("a session is not renewed in the cluster that has replaced its own", async ()
 
   expect([response?.status, sent]).toEqual([410, []]);
 });
+
+it.each([0, 100])(
+  "a thread that starts after %i ms renews although the only endpoint fails first",
+  async (threadStartMs) => {
+    world = await createWorld({ members: 3 });
+    const app = new VirtualApplication(world, { threadStartMs });
+    const lock = await world.until(app.holdfast.lock("a"));
+
+    app.faults = ({ origin }) => (world.endpoints.includes(origin) ? "undelivered" : undefined);
+    // That is the leader, and virtual followers do not proxy.
+    world.killLeader();
+    await world.advance(leaseMs);
+
+    expect(lock.state).toBe("healthy");
+  },
+);
