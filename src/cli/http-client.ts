@@ -30,7 +30,8 @@ export function connect(
   {
     note = createOutput(options.output ?? "text").note,
     ...more
-  }: Pick<RequestsOptions, "refusedRounds" | "usesFullTimeout" | "host"> & Partial<Pick<Output, "note">> = {},
+  }: Pick<RequestsOptions, "refusedRounds" | "usesFullTimeout" | "host" | "isLongLived"> &
+    Partial<Pick<Output, "note">> = {},
 ): HttpClient {
   try {
     // Validate the files up front. If a missing file were detected later, it would look like an unreachable

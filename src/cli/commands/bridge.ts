@@ -65,7 +65,7 @@ export async function opentofu({
     const detail = `${directory} is not a directory. Check the path, or create the directory if this is a new backend.`;
     throw new CliError({ exitCode: exitCodes.cannotCreate, code: "no-directory", detail });
   }
-  const { plain: requests, timeoutMs } = connect(options);
+  const { plain: requests, timeoutMs } = connect(options, undefined, { isLongLived: true });
   const { createOpenTofuBridge } = await import("../../bridges/opentofu/bridge.ts");
   const { signal } = watchForStop();
   const log = createServiceLog(output, "bridge");

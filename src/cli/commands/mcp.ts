@@ -41,7 +41,7 @@ export function mcp(invocation: Online<McpCommandOptions>): Promise<number> {
 async function serve({ options, output }: Online<McpCommandOptions>): Promise<number> {
   const resolver = resolverOf(options);
   // This client only reads. An agent should learn of an outage within seconds, not wait it out.
-  const client = connect(options, undefined, { refusedRounds: defaultRefusedRounds });
+  const client = connect(options, undefined, { refusedRounds: defaultRefusedRounds, isLongLived: true });
   const stop = watchForStop();
   const logLoss = createServiceLog(output, "lost");
   let agents: Agents | undefined;

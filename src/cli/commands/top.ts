@@ -36,7 +36,7 @@ export async function top({ operands, options, output }: Online<TopOptions>): Pr
     throw usageError(`--interval must be at least ${intervalMsMin}ms, got ${options.interval}ms`);
   const isLive = options.once !== true && output.format === "text" && process.stdout.isTTY === true;
   const timeout = isLive ? Math.min(options.timeout, liveTimeoutMs) : options.timeout;
-  const client = connect({ ...options, timeout });
+  const client = connect({ ...options, timeout }, undefined, { isLongLived: isLive });
   const collect = createCollector(client, operands[0]);
   return isLive ? watch(collect, client, options.interval) : once(collect, output);
 }

@@ -43,6 +43,13 @@ export class Discovery {
     }
   }
 
+  /** Even a short-lived client needs the members while its claim waits, because its only node may die. */
+  prepareForWait(): void {
+    if (Number.isFinite(this.#addresses.discoverAtMs)) return;
+    const best = this.#addresses.table.pick(false);
+    if (best.state === "up") void this.refresh(best);
+  }
+
   refresh(address: Address): Promise<unknown> {
     // A success postpones it further.
     this.#addresses.discoverAtMs = this.#addresses.nowMs() + overdueMsMax;

@@ -121,6 +121,29 @@ describe("a client of a follower", () => {
     expect(pendingTimers.size).toBe(0);
   });
 
+  it("fails over if that node dies during its first long poll", async () => {
+    const follower = node("follower", "a");
+    services = { [n1]: node("leader", "a"), [n2]: follower };
+    const requests = client([n2]);
+    await requestTimes(1, requests);
+    services[n2] = (path, headers) => (path === "/v1/cluster" ? follower : proxyPage(502))(path, headers);
+
+    const poll = requests.request({ method: "GET", path: "/v1/claims/c", sessionId: "s", pollMs: 1_000 });
+    await vi.advanceTimersByTimeAsync(5);
+    delete services[n2];
+
+    expect(await after(1_000, poll)).toMatchObject({ status: 200 });
+  });
+
+  it.each([true, false])("discovers the members only if it is long-lived (%s)", async (isLongLived) => {
+    services = { [n2]: node("follower", "a") };
+    const requests = client([n2], { isLongLived });
+
+    await requestTimes(3, requests);
+
+    expect(requests.members).toEqual(isLongLived ? [n1] : []);
+  });
+
   it("follows no redirect that would drop TLS", async () => {
     services = { "https://gateway": node("follower"), [n1]: node("leader") };
 
