@@ -12,7 +12,6 @@
 
 import { urgentHeader } from "../../../api/frames.ts";
 import type { RequestClass } from "../../../api/routes.ts";
-import type { RequestFrame } from "../../../api/schemas.ts";
 import type { OtherMembers } from "../handlers/contract.ts";
 import type { HttpContext } from "../handlers/exchange.ts";
 import { type ProxyClock, realClock } from "./clock.ts";
@@ -36,7 +35,7 @@ export function forwardedCaller(
 /** A frame to forward, with the classes of its requests. */
 export interface ClientFrame {
   readonly text: string;
-  readonly requests: readonly { readonly requestClass: RequestClass; readonly request?: RequestFrame }[];
+  readonly requests: readonly { readonly requestClass: RequestClass }[];
 }
 
 /**
@@ -402,8 +401,8 @@ function isRenewal({ requests }: ClientFrame): boolean {
 function kindOf(frame: ClientFrame): FrameKind {
   const { requests } = frame;
   // A renewal can wait for the next poll, because the leader delays renewals for longer than that to batch
-  // them. A renewal that acknowledges a notification (`seen`) may free a lock, so it is sent immediately.
-  if (isRenewal(frame) && requests[0]?.request?.body?.["seen"] === undefined) return "deferrable";
+  // them.
+  if (isRenewal(frame)) return "deferrable";
   if (requests.some(({ requestClass }) => requestClass === "ordinary")) return "ordinary";
   return requests.some(({ requestClass }) => requestClass === "record") ? "record" : "reserved";
 }

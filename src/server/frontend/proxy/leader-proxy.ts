@@ -173,10 +173,7 @@ class ProxiedRequest {
     // At shutdown the client retries elsewhere. The leader must not cancel its wait as it does after a disconnect.
     exchange.onEnd(() => exchange.context.isClosing || forwarder.end());
     if (isWrite) exchange.beginWrite(this.#generatedIds);
-    forwarder.take({
-      text: encodeFrame(frame),
-      requests: [{ requestClass: exchange.requestClass, request: frame }],
-    });
+    forwarder.take({ text: encodeFrame(frame), requests: [exchange] });
   }
 
   #relay({ status, location, stalenessMs, body }: ResponseFrame): void {
