@@ -354,7 +354,7 @@ function connectionOf({ connections, limits }: HttpContext, socket: Socket): Cli
   const known = connections.get(socket);
   if (known !== undefined) return known;
   const exchanges = new ClientConnection(
-    () => heldBytes(socket) + socket.writableLength,
+    () => (heldBytes(socket) ?? 0) + socket.writableLength,
     limits.requestsPerConnection,
   );
   connections.set(socket, exchanges);

@@ -12,27 +12,23 @@ import { commonHeaders, type Problem, problemBody, problemType } from "../handle
 
 let count = 0;
 
-interface PendingRequest {
-  readonly request: IncomingMessage;
-  readonly response: ServerResponse;
-}
-
-/** Each connection's most recent requests. Completed requests are removed when the next request arrives. */
-const requests = new WeakMap<Socket, readonly PendingRequest[]>();
+/** Each connection's unfinished responses, in the order in which they are sent. */
+const unfinished = new WeakMap<Socket, ServerResponse[]>();
 
 /** Records a request once its headers have arrived, even if it never reaches a handler. */
-export function recordRequest(request: IncomingMessage, response: ServerResponse): void {
-  const before = requests
-    .get(request.socket)
-    ?.filter(({ response: { writableFinished } }) => !writableFinished);
-  requests.set(request.socket, [...(before ?? []), { request, response }]);
+export function recordRequest({ socket }: IncomingMessage, response: ServerResponse): void {
+  const responses = unfinished.get(socket) ?? [];
+  unfinished.set(socket, responses);
+  responses.push(response);
+  // Kept until an idle holder's next keepalive, every request would end up in the old generation.
+  response.on("finish", () => responses.shift());
 }
 
-/** Returns the size of the pipelined responses that are queued behind an earlier response. */
-export function heldBytes(socket: Socket): number {
-  let bytes = 0;
-  for (const { response } of requests.get(socket) ?? [])
-    if (!response.socket) bytes += response.writableLength;
+/** Returns the size of the pipelined responses behind an earlier one, or undefined if all have been sent. */
+export function heldBytes(socket: Socket): number | undefined {
+  let bytes: number | undefined;
+  for (const response of unfinished.get(socket) ?? [])
+    bytes = (bytes ?? 0) + (response.socket ? 0 : response.writableLength);
   return bytes;
 }
 
@@ -41,8 +37,7 @@ export function heldBytes(socket: Socket): number {
  * which is incomplete.
  */
 function isAwaited(socket: Socket): boolean {
-  const known = requests.get(socket) ?? [];
-  return known.some(({ request, response }) => request.complete && !response.writableEnded);
+  return (unfinished.get(socket) ?? []).some(({ req, writableEnded }) => req.complete && !writableEnded);
 }
 
 /**
@@ -50,13 +45,13 @@ function isAwaited(socket: Socket): boolean {
  * closes first, `run` is never called.
  */
 export function afterPendingResponses(socket: Socket, run: () => void): void {
-  const open = requests.get(socket)?.find(({ response }) => !response.writableFinished);
+  const open = unfinished.get(socket)?.[0];
   if (open === undefined) return run();
   // The socket has no other error listener at this point. Errors can be ignored, because they close the
   // socket anyway.
   const ignore = (): void => undefined;
   socket.on("error", ignore);
-  open.response.once("close", () => {
+  open.once("close", () => {
     socket.off("error", ignore);
     if (!socket.destroyed) afterPendingResponses(socket, run);
   });

@@ -17,9 +17,8 @@ const checkTimeShare = 1 / 100;
 const checkEveryMsMax = 1_000;
 
 interface Connection {
-  readonly socket: Socket;
   readonly timeout: ProgressTimeout;
-  readonly activity: () => Activity;
+  readonly activity: () => Activity | undefined;
   /**
    * Undefined for HTTP connections, because the HTTP server sends its own error response to clients that do
    * not use TLS.
@@ -31,7 +30,9 @@ export class Connections {
   readonly #tls: PortTls | undefined;
   readonly #limits: ListenerLimits;
   readonly #onLimit: OnLimit | undefined;
-  readonly #open = new Set<Connection>();
+  readonly #open = new Set<Socket>();
+  /** Excludes idle HTTP connections. A holder has one to each node, so checking them would be most of the work. */
+  readonly #watched = new Map<Socket, Connection>();
   #timer: NodeJS.Timeout | undefined;
 
   constructor(tls: PortTls | undefined, limits: ListenerLimits, onLimit?: OnLimit) {
@@ -40,25 +41,28 @@ export class Connections {
     this.#limits = limits;
   }
 
-  /** Tracks a connection. `activity` reports its current state. */
-  add(socket: Socket, { isHttp }: { readonly isHttp: boolean }, activity: () => Activity): void {
-    const barred = isHttp ? undefined : () => violatesTlsPolicy({ tls: this.#tls }, socket);
-    const connection = { socket, timeout: new ProgressTimeout(this.#limits), activity, isBarred: barred };
-    this.#open.add(connection);
+  add(socket: Socket): void {
+    this.#open.add(socket);
+    socket.once("close", () => this.#open.delete(socket));
+  }
+
+  /** Checks a connection regularly, until it closes or `activity` returns undefined. */
+  watch(socket: Socket, { isHttp }: { readonly isHttp: boolean }, activity: Connection["activity"]): void {
+    const isBarred = isHttp ? undefined : () => violatesTlsPolicy({ tls: this.#tls }, socket);
+    this.#watched.set(socket, { timeout: new ProgressTimeout(this.#limits), activity, isBarred });
     if (this.#timer === undefined) this.#checkAfter(checkEveryMs);
-    socket.once("close", () => this.#open.delete(connection));
   }
 
   closeAll(): void {
     clearTimeout(this.#timer);
-    for (const { socket } of this.#open) socket.destroy();
+    for (const socket of this.#open) socket.destroy();
   }
 
   #checkAfter(ms: number): void {
     this.#timer = setTimeout(() => {
       this.#timer = undefined;
       // Stop the timer, so that an idle node does not wake up needlessly.
-      if (this.#open.size === 0) return;
+      if (this.#watched.size === 0) return;
       const begunMs = performance.now();
       this.#check(begunMs);
       const pauseMs = (performance.now() - begunMs) / checkTimeShare;
@@ -69,9 +73,13 @@ export class Connections {
   #check(nowMs: number): void {
     const sizes: { readonly bytes: number; readonly socket: Socket }[] = [];
     let keptBytes = 0;
-    for (const { socket, timeout, activity, isBarred: barred } of this.#open) {
-      const now = activity();
-      if (timeout.hasExpired(now, nowMs) || barred?.()) socket.destroy();
+    for (const [socket, { timeout, activity, isBarred }] of this.#watched) {
+      const now = socket.destroyed ? undefined : activity();
+      if (now === undefined) {
+        this.#watched.delete(socket);
+        continue;
+      }
+      if (timeout.hasExpired(now, nowMs) || isBarred?.()) socket.destroy();
       const bytes = socket.writableLength + now.keptBytes;
       keptBytes += bytes;
       if (bytes > 0) sizes.push({ bytes, socket });

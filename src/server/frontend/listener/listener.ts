@@ -45,8 +45,6 @@ export interface Listener {
   closeAll(): void;
 }
 
-const noTimeout: Activity = { kind: "exempt", progress: 0, keptBytes: 0 };
-
 /** Timeout for the TLS handshake. */
 const handshakeMsMax = 5_000;
 
@@ -62,8 +60,8 @@ export function createListener(
   app: HttpServer,
   { tls, others, onLimit, connections: max }: ListenerOptions,
   limits: ListenerLimits,
-  /** Returns the size of an HTTP connection's responses that are not yet in the socket's buffer. */
-  heldBytes: (socket: Socket) => number,
+  /** Returns the size of an HTTP connection's responses that are not yet in the socket's buffer, unless it is idle. */
+  heldBytes: (socket: Socket) => number | undefined,
 ): Listener {
   const secure =
     tls &&
@@ -86,6 +84,7 @@ export function createListener(
     socket.on("close", () => silent.delete(socket));
     peekFirstBytes(socket, limits.silentMs, (firstBytes) => {
       silent.delete(socket);
+      connections.add(socket);
       const isHandshake = firstBytes[0] === tlsHandshake && !isSecure(socket);
       if (!isHandshake && others?.takes(firstBytes)) {
         if (slots.isFull) {
@@ -96,13 +95,8 @@ export function createListener(
         // Assign a connection slot now, because the requests are proxied to the leader and this node never
         // sees the client's token.
         if (accepted !== undefined && activity().kind === "exempt") slots.take(accepted);
-        return connections.add(socket, { isHttp: false }, activity);
+        return connections.watch(socket, { isHttp: false }, activity);
       }
-      const activity = (): Activity => {
-        const keptBytes = heldBytes(socket);
-        return keptBytes === 0 ? noTimeout : { ...noTimeout, keptBytes };
-      };
-      connections.add(socket, { isHttp: true }, activity);
       if (isHandshake && secure !== undefined)
         handshakes.add(socket, () => {
           if (accepted !== undefined) slots.beginHandshake(accepted);
@@ -112,6 +106,12 @@ export function createListener(
     });
   };
   const server = createServer({ noDelay: true }, (socket) => serve(socket, slots.add(socket)));
+  const watch = (socket: Socket, isUpgraded: boolean): void =>
+    connections.watch(socket, { isHttp: true }, () => {
+      const keptBytes = heldBytes(socket) ?? (isUpgraded ? 0 : undefined);
+      return keptBytes === undefined ? undefined : { kind: "exempt", progress: 0, keptBytes };
+    });
+  app.on("request", ({ socket }) => watch(socket, false)).on("upgrade", ({ socket }) => watch(socket, true));
   // Node.js enforces a server's timeouts only after this event. `app` never listens itself, so emit the event
   // manually.
   app.emit("listening");
