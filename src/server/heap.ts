@@ -23,6 +23,8 @@ const crowdedShare = 1 / 8;
  * only when the process is idle. Many would delay the clients that reconnect after a failover.
  */
 const crowdedCountMin = 3;
+/** Collections that are further apart cost too little to be worth any memory, as on a node with only idle holders. */
+const frequentMs = 500;
 /** The garbage that a node's old generation may accumulate under heavy load. */
 const heavyLoadGarbageBytes = 128 << 20;
 
@@ -32,12 +34,13 @@ export class YoungGenerationPolicy {
   #crowdedCount = 0;
 
   /** Takes the state of the semi-space after a collection. Many requests in flight leave it crowded. */
-  mayGrow(usedBytes: number, capacityBytes: number): boolean {
+  mayGrow(usedBytes: number, capacityBytes: number, sinceLastMs: number): boolean {
+    const isFrequent = sinceLastMs < frequentMs;
     // V8 doubles the capacity in each step, and reports slightly less than a power of two.
     if (capacityBytes > 1.5 * this.#capacityBytes) this.#crowdedCount = 0;
     this.#capacityBytes = capacityBytes;
-    if (capacityBytes < 0.75 * semiSpaceBytes) return true;
-    const step = usedBytes > crowdedShare * capacityBytes ? 1 : -1;
+    if (capacityBytes < 0.75 * semiSpaceBytes) return isFrequent;
+    const step = isFrequent && usedBytes > crowdedShare * capacityBytes ? 1 : -1;
     this.#crowdedCount = Math.min(crowdedCountMin, Math.max(0, this.#crowdedCount + step));
     return this.#crowdedCount === crowdedCountMin;
   }
@@ -56,10 +59,12 @@ export function oldGrowthPercent(survivorBytes: number, liveBytes: number): numb
 export function limitYoungGeneration(): void {
   if (!maySet(/semi.space|max.heap.size/)) return;
   const policy = new YoungGenerationPolicy();
+  let lastMs = performance.now();
   const setFactor = flagSetter("semi-space-growth-factor");
   afterCollection(constants.NODE_PERFORMANCE_GC_MINOR, () => {
     const { usedBytes, capacityBytes } = spaceOf("new_space");
-    setFactor(policy.mayGrow(usedBytes, capacityBytes) ? 2 : 1);
+    setFactor(policy.mayGrow(usedBytes, capacityBytes, performance.now() - lastMs) ? 2 : 1);
+    lastMs = performance.now();
   });
 }
 

@@ -5,8 +5,14 @@ import { oldGrowthPercent, YoungGenerationPolicy } from "../../src/server/heap.t
 const mib = 2 ** 20;
 
 /** Returns the decision after each of `count` collections. */
-function collect(policy: YoungGenerationPolicy, count: number, usedMiB: number, capacityMiB: number) {
-  return Array.from({ length: count }, () => policy.mayGrow(usedMiB * mib, capacityMiB * mib));
+function collect(
+  policy: YoungGenerationPolicy,
+  count: number,
+  usedMiB: number,
+  capacityMiB: number,
+  everyMs = 100,
+) {
+  return Array.from({ length: count }, () => policy.mayGrow(usedMiB * mib, capacityMiB * mib, everyMs));
 }
 
 describe("the young generation", () => {
@@ -27,6 +33,10 @@ describe("the young generation", () => {
     const decisions = [8, 1, 8, 1, 8].flatMap((used) => collect(policy, 2, used, 16));
 
     expect(decisions).not.toContain(true);
+  });
+
+  it.each([8, 16])("does not grow beyond %i MiB while collections are rare", (capacity) => {
+    expect(collect(new YoungGenerationPolicy(), 20, 5, capacity, 2_000)).not.toContain(true);
   });
 
   it("grows one step for every three crowded collections", () => {
