@@ -724,7 +724,9 @@ interface PathRoutes {
   readonly allow: readonly string[];
 }
 
-const pathGroups: readonly PathRoutes[] = groupByPath();
+const pathGroups = groupByPath();
+const fixedPaths = new Map(pathGroups.flatMap((group) => (group.param ? [] : [[group.prefix, group]])));
+const pathsWithParam = pathGroups.filter(({ param }) => param !== undefined);
 
 function groupByPath(): readonly PathRoutes[] {
   const paths = [...new Set(routeIds.map((id) => routes[id].path))];
@@ -771,10 +773,10 @@ export function matchRoute(method: string, rawPath: string): RouteMatch {
 }
 
 function findPath(rawPath: string): { readonly group: PathRoutes; readonly param: string } | undefined {
-  for (const group of pathGroups) {
-    if (group.param === undefined) {
-      if (rawPath === group.prefix) return { group, param: "" };
-    } else if (rawPath.startsWith(group.prefix) && rawPath.endsWith(group.suffix)) {
+  const fixed = fixedPaths.get(rawPath);
+  if (fixed !== undefined) return { group: fixed, param: "" };
+  for (const group of pathsWithParam) {
+    if (rawPath.startsWith(group.prefix) && rawPath.endsWith(group.suffix)) {
       const param = rawPath.slice(group.prefix.length, rawPath.length - group.suffix.length);
       if (group.param === "name" || (param !== "" && !/[/:]/.test(param))) return { group, param };
     }

@@ -298,7 +298,7 @@ function serveNodeRoute(
     // The connection has a reserved slot, for this request only. A batch's class is known only now.
     if (classOf(match, httpRequest, context.options.node()) === "ordinary")
       return sendProblem(context, tooManyClients(context.options), request, reply);
-    reply.header("connection", "close");
+    reply.raw.setHeader("connection", "close");
   }
   const isLong = longRoutes.has(id);
   if (isLong) setIdleTimeout(socket, 0);
@@ -316,7 +316,12 @@ function serveNodeRoute(
     respond: (status, headers, text) => {
       // Leave the idle timeout disabled while another request is in flight on this connection.
       if (isLong && connection.size === 0) setIdleTimeout(socket, context.limits.stalledMs);
-      reply.code(status).headers(headers).send(text);
+      // A handler that has thrown already has its error response.
+      if (reply.sent) return;
+      if (typeof text !== "string") return void reply.code(status).headers(headers).send(text);
+      // `reply.send` would normalize every header and parse the content type again.
+      const length = { "content-length": String(Buffer.byteLength(text)) };
+      reply.raw.writeHead(status, Object.assign(length, headers)).end(text);
     },
   };
   const hasTakenOver = !message[wasServingKey] && context.options.node()?.isServing === true;
