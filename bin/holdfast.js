@@ -3,8 +3,10 @@
  * The `holdfast` executable, which runs the built CLI. Written in plain JavaScript so that it can report a
  * missing build or an unsupported Node version. The whole file must parse on Node 12.
  */
-import { existsSync } from "node:fs";
+import { createRequire } from "node:module";
 
+// An `import` would also load the streams and the promise API.
+const { existsSync } = createRequire(import.meta.url)("fs");
 const program = new URL("../lib/main.js", import.meta.url);
 const { node } = process.versions;
 const [major, minor] = node.split(".").map(Number);
