@@ -1,6 +1,8 @@
 /** Tests connection timeouts and client memory limits, across protocols. */
+import { Socket } from "node:net";
 import { connect as connectSecurely } from "node:tls";
-import { afterEach, expect, it } from "vitest";
+import { afterEach, expect, it, onTestFinished, vi } from "vitest";
+import { Connections } from "../../../../src/server/frontend/listener/connections.ts";
 import { defaultLimits } from "../../../../src/server/frontend/listener/limits.ts";
 import { ProgressTimeout } from "../../../../src/server/frontend/listener/timeouts.ts";
 import { authority, Files, issued } from "../../../support/certificates.ts";
@@ -89,6 +91,21 @@ it("a Redis client that does not read its replies is disconnected", async () => 
   paused.socket.resume();
   await until(() => paused.isClosed);
   expect(paused.text().length).toBeLessThan(200 * 60_000);
+});
+
+it("an idle connection is not checked until its next request, which counts toward the memory limit", () => {
+  vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"] });
+  onTestFinished(() => void vi.useRealTimers());
+  const connections = new Connections(undefined, { ...defaultLimits, keptBytes: 10 });
+  const [socket, idle] = [new Socket(), vi.fn(() => undefined)];
+
+  connections.watch(socket, { isHttp: true }, idle);
+  vi.advanceTimersByTime(5_000);
+  expect([idle.mock.calls.length, socket.destroyed]).toEqual([1, false]);
+
+  connections.watch(socket, { isHttp: true }, () => ({ kind: "exempt", progress: 0, keptBytes: 11 }));
+  vi.advanceTimersByTime(1_000);
+  expect(socket.destroyed).toBe(true);
 });
 
 it("the client that uses the most memory is disconnected when the total exceeds the limit", async () => {
