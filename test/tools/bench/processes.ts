@@ -1,103 +1,60 @@
-/**
- * Reads the CPU time and memory usage of processes from /proc. Only Linux has /proc. On other systems, every
- * reading is undefined and is recorded as such in the result file. This module also tracks the cleanup
- * actions that must run on every kind of exit. It stops only processes that were registered for cleanup.
- */
-import { readdirSync, readFileSync } from "node:fs";
-import { pause } from "../../support/wait.ts";
-import { hostClockMs } from "./spec.ts";
+/** Reads the CPU time and memory of processes from Linux's /proc. Every figure includes the child processes. */
+import { readFileSync } from "node:fs";
+import { sum } from "./stats.ts";
 
 /** /proc uses 100 clock ticks per second on every Linux system that Node.js supports. */
-const microsPerTick = 10_000;
+const msPerTick = 10;
 
-export interface CpuTime {
-  /** User and system time of all threads, including those that have exited. */
-  readonly allMicros: number;
-  /**
-   * CPU time of the JavaScript thread. The remainder is the thread pool (disk I/O) and V8's helper threads
-   * (GC, compilation).
-   */
-  readonly mainThreadMicros: number;
+export interface ProcessUsage {
+  readonly elapsedMs: number;
+  /** User and system time of each process. */
+  readonly cpuMs: readonly number[];
+  /** The peak of the total resident memory, sampled four times per second. */
+  readonly peakMiB: number;
 }
 
-export function cpuTimeOf(pid: number): CpuTime | undefined {
-  const all = ticksIn(`/proc/${pid}/stat`);
-  const main = ticksIn(`/proc/${pid}/task/${pid}/stat`);
-  if (all === undefined || main === undefined) return undefined;
-  return { allMicros: all * microsPerTick, mainThreadMicros: main * microsPerTick };
+/** Returns the function that ends the measurement. */
+export function startMeter(pids: readonly number[]): () => ProcessUsage {
+  const [begunMs, before] = [performance.now(), pids.map(cpuMsOf)];
+  const samples = [residentMiBOf(pids)];
+  const timer = setInterval(() => samples.push(residentMiBOf(pids)), 250);
+  return () => {
+    clearInterval(timer);
+    return {
+      elapsedMs: performance.now() - begunMs,
+      cpuMs: pids.map((pid, i) => cpuMsOf(pid) - Number(before[i])),
+      peakMiB: Math.max(...samples),
+    };
+  };
 }
 
-function ticksIn(path: string): number | undefined {
-  const text = tryRead(path);
-  if (text === undefined) return undefined;
-  // The process name is in parentheses and may contain any character. Fields 14 and 15 are utime and stime.
-  const fields = text.slice(text.lastIndexOf(")") + 2).split(" ");
-  return Number(fields[11]) + Number(fields[12]);
+function cpuMsOf(pid: number): number {
+  // The name in parentheses may contain any character. Fields 14 to 17 are the process's and its exited children's.
+  const ticksOf = (stat: string): number[] =>
+    stat
+      .slice(stat.lastIndexOf(")") + 2)
+      .split(" ")
+      .slice(11, 15)
+      .map(Number);
+  return msPerTick * sum(processTreeOf(pid).flatMap((each) => ticksOf(read(each, "stat"))));
 }
 
-/** Returns the average number of cores that the processes use during the next `windowMs`. */
-export async function measureIdleCores(
-  pids: readonly number[],
-  windowMs: number,
-): Promise<number | undefined> {
-  const totalMicros = (): number =>
-    pids.reduce((sum, pid) => sum + (cpuTimeOf(pid)?.allMicros ?? Number.NaN), 0);
-  const [startedMs, before] = [hostClockMs(), totalMicros()];
-  await pause(windowMs);
-  const cores = (totalMicros() - before) / 1_000 / (hostClockMs() - startedMs);
-  return Number.isNaN(cores) ? undefined : cores;
-}
-
-/** Returns the resident set size of a process. */
-export function residentBytesOf(pid: number): number | undefined {
-  const kib = /^VmRSS:\s+(\d+)/m.exec(tryRead(`/proc/${pid}/status`) ?? "")?.[1];
-  return kib === undefined ? undefined : Number(kib) * 1024;
+export function residentMiBOf(pids: readonly number[]): number {
+  const kibOf = (pid: number): number => Number(/^VmRSS:\s+(\d+)/m.exec(read(pid, "status"))?.[1] ?? 0);
+  return sum(pids.flatMap(processTreeOf).map(kibOf)) / 1_024;
 }
 
 /** Returns the process and its descendants, such as a node's snapshot process. */
 export function processTreeOf(pid: number): readonly number[] {
-  const children = tryRead(`/proc/${pid}/task/${pid}/children`)?.match(/\d+/g) ?? [];
+  const children = read(pid, `task/${pid}/children`).match(/\d+/g) ?? [];
   return [pid, ...children.flatMap((child) => processTreeOf(Number(child)))];
 }
 
-/** Returns the busy time of all CPUs on the machine: user, nice, system and interrupts. */
-export function machineBusyMicros(): number | undefined {
-  const line = tryRead("/proc/stat")?.split("\n")[0]?.trim().split(/\s+/).slice(1).map(Number);
-  if (line === undefined) return undefined;
-  const [user = 0, nice = 0, system = 0, , , irq = 0, softirq = 0] = line;
-  return (user + nice + system + irq + softirq) * microsPerTick;
-}
-
-export function hasProc(): boolean {
+/** Returns an empty string if the process has exited. */
+function read(pid: number, file: string): string {
   try {
-    return readdirSync("/proc/self").length > 0;
+    return readFileSync(`/proc/${pid}/${file}`, "latin1");
   } catch {
-    return false;
-  }
-}
-
-function tryRead(path: string): string | undefined {
-  try {
-    return readFileSync(path, "latin1");
-  } catch {
-    return undefined;
-  }
-}
-
-/** Cleanup actions. Each runs at most once, and `runAll` runs them in reverse order of registration. */
-export class CleanUps {
-  readonly #open = new Set<() => Promise<void>>();
-
-  /** Registers an action, and returns a function that runs it early. */
-  add(undo: () => Promise<void>): () => Promise<void> {
-    const once = async () => {
-      if (this.#open.delete(once)) await undo();
-    };
-    this.#open.add(once);
-    return once;
-  }
-
-  async runAll(): Promise<void> {
-    for (const undo of [...this.#open].reverse()) await undo();
+    return "";
   }
 }

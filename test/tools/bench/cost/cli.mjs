@@ -1,6 +1,7 @@
 // `npm run bench:cost`: compares the cost of a cycle and of a keepalive with budget.json.
 import { readFileSync, writeFileSync } from "node:fs";
 import { parseArgs } from "node:util";
+import { measureHttpCycle } from "./http.mjs";
 import { measureCosts } from "./measure.mjs";
 
 const usage = `npm run bench:cost -- [options]
@@ -28,6 +29,7 @@ if (process.versions.node !== budget.node) {
   process.exit(64);
 }
 const costs = await measureCosts((budget.cycle.allocatedBytes * Number(values.waste)) / 100);
+costs["HTTP cycle"] = await measureHttpCycle();
 if (values.record) writeFileSync(file, `${JSON.stringify({ node: budget.node, ...costs }, null, 2)}\n`);
 const verdicts = Object.entries(costs).flatMap(([operation, counts]) =>
   Object.entries(counts).map(([name, value]) => {

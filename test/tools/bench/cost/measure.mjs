@@ -2,6 +2,7 @@
 // this process, so the counts do not depend on the machine's speed. Sockets, history and LevelDB are not covered.
 import { GCProfiler, getHeapStatistics } from "node:v8";
 import { encodeMessage } from "../../../../dist/core/codec/message.js";
+import { KeepAliveNodes } from "../../../../dist/server/frontend/handlers/load-shedding/keepalive-nodes.js";
 import { TestMember } from "../../../../dist/testing/member.js";
 import { createTestCluster } from "../../../../dist/testing.js";
 
@@ -9,6 +10,9 @@ const rounds = 200;
 
 /** `wasteBytes` are allocated in each cycle, to show that the check can fail. */
 export async function measureCosts(wasteBytes) {
+  // Unlike real nodes, these members do not proxy, so keepalives that rotate would be redirected.
+  const { current } = KeepAliveNodes.prototype;
+  KeepAliveNodes.prototype.current = () => 1;
   const cluster = await createTestCluster();
   const clients = Array.from({ length: 64 }, () => cluster.connect());
   const waste = [];
@@ -29,6 +33,7 @@ export async function measureCosts(wasteBytes) {
   await idle();
   const idleBytes = await allocatedBy(idle);
   const idleTraffic = await trafficOf(idle);
+  KeepAliveNodes.prototype.current = current;
   const per = (count, { messages, wireBytes, syncs }) => ({
     messages: Number((messages / count).toPrecision(4)),
     wireBytes: Math.round(wireBytes / count),
@@ -44,7 +49,7 @@ export async function measureCosts(wasteBytes) {
   };
 }
 
-async function allocatedBy(work) {
+export async function allocatedBy(work) {
   const profiler = new GCProfiler();
   profiler.start();
   let bytes = -getHeapStatistics().used_heap_size;

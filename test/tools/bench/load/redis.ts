@@ -1,18 +1,40 @@
-/**
- * Runs W1a as a Redis client would: `SET … NX PX`, then the compare-and-delete release script. Clients either
- * have their own connections or all share one. A shared connection models concurrent callers in a single
- * application.
- */
+/** The usual Redis lock: `SET … NX PX`, then a compare-and-delete script. It has no queue, so a waiter polls. */
 import { createHash } from "node:crypto";
 import { connect, type Socket } from "node:net";
-import type { PairsSpec } from "../spec.ts";
-import type { Run } from "./pairs.ts";
+import { pause } from "../../../support/wait.ts";
+import type { LockClient } from "./spec.ts";
 
-export const releaseScript =
+const releaseScript =
   'if redis.call("get",KEYS[1]) == ARGV[1] then return redis.call("del",KEYS[1]) else return 0 end';
 
+const digest = createHash("sha1").update(releaseScript).digest("hex");
+const pollMs = 10;
+let serial = 0;
+
+export function connectToRedis(url: string): LockClient {
+  const connection = new RedisConnection(new URL(url).host);
+  // Loads the script, so that `EVALSHA` works.
+  void connection.call("EVAL", releaseScript, "1", "unused", "");
+  return {
+    async lock(name) {
+      const value = `${++serial}`;
+      for (let reply = ""; reply !== "+OK"; ) {
+        reply = await connection.call("SET", name, value, "NX", "PX", "15000");
+        if (reply === "$-1") await pause(pollMs * (0.5 + Math.random()));
+        else if (reply !== "+OK") throw new Error(`acquiring ${name}: ${reply}`);
+      }
+      return {
+        async release() {
+          const reply = await connection.call("EVALSHA", digest, "1", name, value);
+          if (reply !== ":1") throw new Error(`releasing ${name}: ${reply}`);
+        },
+      };
+    },
+  };
+}
+
 /** A minimal Redis connection. Supports only single-line replies, which is all that this workload needs. */
-export class RedisConnection {
+class RedisConnection {
   readonly #socket: Socket;
   #buffered = "";
   readonly #pending: ((line: string) => void)[] = [];
@@ -43,44 +65,4 @@ export class RedisConnection {
     this.#socket.write(this.#outgoing, "latin1");
     this.#outgoing = "";
   }
-
-  close(): void {
-    this.#socket.destroy();
-  }
-}
-
-export function redisCallers(
-  run: Run,
-  spec: PairsSpec,
-): readonly {
-  open(): Promise<void>;
-  loop(): Promise<void>;
-  close(): Promise<void>;
-}[] {
-  const sha = createHash("sha1").update(releaseScript).digest("hex");
-  const shared = spec.via === "redis-shared" ? new RedisConnection(spec.endpoint) : undefined;
-  return Array.from({ length: spec.clients }, (_, index) => {
-    const line = shared ?? new RedisConnection(spec.endpoint);
-    const name = `${spec.prefix}/${index}`;
-    return {
-      // Load the script, so that `EVALSHA` works.
-      open: async () => void (await line.call("EVAL", releaseScript, "1", name, "")),
-      async loop() {
-        for (let round = 0; !run.isOver; round++) {
-          const token = `${index}-${round}`;
-          const isCounted = run.isMeasuring;
-          const begun = performance.now();
-          const setReply = await line.call("SET", name, token, "NX", "PX", "60000");
-          const acquired = performance.now();
-          const releaseReply = await line.call("EVALSHA", sha, "1", name, token);
-          if (setReply !== "+OK" || releaseReply !== ":1")
-            throw new Error(`${name}: ${setReply}, then ${releaseReply}`);
-          if (!isCounted || !run.isMeasuring) continue;
-          run.acquires.push(acquired - begun);
-          run.pairs.push(performance.now() - begun);
-        }
-      },
-      close: async () => line.close(),
-    };
-  });
 }

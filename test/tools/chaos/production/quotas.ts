@@ -1,5 +1,5 @@
 /** Keeps each node under a CPU quota, as a container's limit does. */
-import { Quota } from "../../bench/survival/quota.ts";
+import { Quota } from "../../bench/testbed/quota.ts";
 import type { Member } from "../members.ts";
 import type { Undo } from "../network.ts";
 import { type Workspace, within } from "./workspace.ts";

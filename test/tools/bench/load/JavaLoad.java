@@ -1,0 +1,80 @@
+import com.example.holdfast.Holdfast;
+import com.example.holdfast.JsonLines;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Map;
+import java.util.Queue;
+import java.util.concurrent.LinkedBlockingQueue;
+import java.util.concurrent.locks.Lock;
+
+/** The load process for the Java client, with one thread per client. See spec.ts for the protocol. */
+final class JavaLoad {
+  private static final List<Holdfast> CLIENTS = new ArrayList<>();
+
+  private final Map<?, ?> spec;
+  private final Queue<Double> acquireMs = new LinkedBlockingQueue<>();
+  private volatile boolean isMeasuring;
+  private volatile boolean isOver;
+
+  private JavaLoad(Map<?, ?> spec) {
+    this.spec = spec;
+  }
+
+  /** Runs all specs in one JVM, so that only the first window pays for JIT compilation. */
+  public static void main(String[] args) throws Exception {
+    Thread.setDefaultUncaughtExceptionHandler((thread, error) -> {
+      JsonLines.write(Map.of("kind", "failed", "text", error.toString()));
+      Runtime.getRuntime().halt(1);
+    });
+    for (Map<?, ?> spec = JsonLines.read(); spec != null; spec = JsonLines.read()) {
+      new JavaLoad(spec).run();
+    }
+  }
+
+  private void run() throws InterruptedException {
+    String[] endpoints = ((List<?>) spec.get("endpoints")).stream().map(each -> "http://" + each).toArray(String[]::new);
+    List<Thread> threads = new ArrayList<>();
+    for (int i = 0; i < (Long) spec.get("clients"); i++) {
+      int index = (Boolean) spec.get("shared") ? 0 : i;
+      if (index == CLIENTS.size()) {
+        CLIENTS.add(Holdfast.builder().endpoints(endpoints).ttl(Duration.ofMillis((Long) spec.get("ttlMs"))).build());
+      }
+      Lock lock = CLIENTS.get(index).getLock((Boolean) spec.get("contended") ? "contended" : "own/" + i);
+      // The first cycle may open a session.
+      lock.lock();
+      lock.unlock();
+      threads.add(new Thread(() -> cycle(lock)));
+    }
+    threads.forEach(Thread::start);
+    Thread.sleep((Long) spec.get("rampUpMs"));
+    long opened = System.nanoTime();
+    isMeasuring = true;
+    JsonLines.write(Map.of("kind", "start"));
+    Thread.sleep((Long) spec.get("windowMs"));
+    isMeasuring = false;
+    double elapsedMs = msSince(opened);
+    isOver = true;
+    JsonLines.write(Map.of("kind", "end"));
+    for (Thread thread : threads) {
+      thread.join();
+    }
+    JsonLines.write(Map.of("kind", "samples", "elapsedMs", elapsedMs, "acquireMs", acquireMs));
+  }
+
+  private void cycle(Lock lock) {
+    while (!isOver) {
+      long begun = System.nanoTime();
+      lock.lock();
+      double acquired = msSince(begun);
+      lock.unlock();
+      if (isMeasuring) {
+        acquireMs.add(acquired);
+      }
+    }
+  }
+
+  private static double msSince(long begunNanos) {
+    return (System.nanoTime() - begunNanos) / 1e6;
+  }
+}

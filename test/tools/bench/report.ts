@@ -1,0 +1,47 @@
+/** The benchmark's result file, and its tables. Pure functions. */
+import { mean, pairedRatio } from "./stats.ts";
+
+/** A value for each round, by subject. The first subject is the one under test. */
+export type Series = Readonly<Record<string, readonly number[]>>;
+
+export interface Comparison {
+  readonly title: string;
+  readonly warmUp: Series;
+  readonly figures: Readonly<Record<string, Series>>;
+}
+
+export interface BenchResult {
+  readonly command: string;
+  readonly machine: string;
+  /** The description of each subject. */
+  readonly subjects: Readonly<Record<string, string>>;
+  readonly comparisons: readonly Comparison[];
+}
+
+export function formatComparison({ title, figures }: Comparison): string {
+  return formatTable(`\`${title}\``, figures);
+}
+
+/** Each cell has the mean, and the first subject's as a multiple of it. */
+export function formatTable(title: string, rows: Comparison["figures"]): string {
+  const subjects = [...new Set(Object.values(rows).flatMap(Object.keys))];
+  const lines = Object.entries(rows).map(([name, series]) => {
+    const [own = [], ...others] = subjects.map((subject) => series[subject] ?? []);
+    return [name, formatMean(own), ...others.map((other) => formatMean(other) + formatRatio(own, other))];
+  });
+  return [[title, ...subjects], ["---", ...subjects.map(() => "--:")], ...lines]
+    .map((cells) => `| ${cells.join(" | ")} |`)
+    .join("\n");
+}
+
+function formatMean(values: readonly number[]): string {
+  if (values.length === 0) return "–";
+  const value = mean(values);
+  return value.toLocaleString("en-US", { maximumFractionDigits: value < 10 ? 2 : value < 100 ? 1 : 0 });
+}
+
+function formatRatio(own: readonly number[], other: readonly number[]): string {
+  const paired = pairedRatio(own, other);
+  if (paired === undefined || own.join() === other.join()) return "";
+  return ` (${paired.ratio.toFixed(2)} ± ${paired.margin.toFixed(2)})`;
+}
