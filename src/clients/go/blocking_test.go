@@ -62,6 +62,26 @@ func TestAloneReadsAFileAgainAfterABlockedRead(t *testing.T) {
 	})
 }
 
+func TestAloneWaitsForAConcurrentReadOfAFile(t *testing.T) {
+	t.Parallel()
+	var reads backgroundRead
+	started, done := make(chan struct{}), make(chan struct{}, 1)
+	begun := time.Now()
+	go reads.run(func() error {
+		close(started)
+		time.Sleep(20 * time.Millisecond)
+		signal(done)
+		return nil
+	})
+	<-started
+
+	reads.run(func() error { return nil })
+
+	if len(done) == 0 && time.Since(begun) < backgroundReadWait {
+		t.Error("the second caller continued with the file's old content")
+	}
+}
+
 func TestAloneConnectsWhileNameLookupsBlock(t *testing.T) {
 	_, _, listener := stallingNode(t)
 	standard := net.DefaultResolver

@@ -7,6 +7,7 @@ import (
 	"os"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -18,31 +19,32 @@ func readText(path string) (string, error) {
 	return strings.ReplaceAll(asciiOf.Replace(string(content)), "\n\n", "\n"), err
 }
 
+const backgroundReadWait = 200 * time.Millisecond
+
 // backgroundRead keeps a file that blocks, as on a hung network file system, from blocking renewals.
 type backgroundRead struct {
 	mutex   sync.Mutex
-	pause   time.Duration // Zero unless a read is pending. It doubles, because each blocked read keeps a thread.
+	pause   atomic.Int64 // In nanoseconds, and zero unless a read is pending. It doubles, because each blocked read keeps a thread.
 	started time.Time
 }
 
-// run waits only briefly for read, and skips it during the pause.
+// run waits only briefly for read, and skips it during the pause. Callers take turns, so that none skips a read that is about to finish.
 func (b *backgroundRead) run(read func() error) {
 	b.mutex.Lock()
-	if time.Since(b.started) < b.pause {
-		b.mutex.Unlock()
+	defer b.mutex.Unlock()
+	pause := time.Duration(b.pause.Load())
+	if time.Since(b.started) < pause {
 		return
 	}
-	b.started, b.pause = time.Now(), max(time.Second, 2*b.pause)
-	b.mutex.Unlock()
+	b.started = time.Now()
+	b.pause.Store(int64(max(time.Second, 2*pause)))
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
 		_ = read()
-		b.mutex.Lock()
-		defer b.mutex.Unlock()
-		b.pause = 0
+		b.pause.Store(0)
 	}()
-	sleepUnless(context.Background(), 200*time.Millisecond, done)
+	sleepUnless(context.Background(), backgroundReadWait, done)
 }
 
 // readToken runs for every request, so that the token can be rotated. While the file is unreadable, the last token stays in use.
