@@ -17,9 +17,10 @@ import {
 } from "node:fs";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
-import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest";
 import { type CliResult, endAll, startFile } from "../cli/process.ts";
 import { hasPython } from "../clients/python/python-program.ts";
+import { ClientProxy } from "../conformance/proxy.ts";
 import { copyClone, expectPackageRuns } from "../e2e/packed.ts";
 import { startShortCluster } from "../e2e/run-harness.ts";
 import type { Cluster } from "../support/cluster.ts";
@@ -214,6 +215,23 @@ describe.skipIf(!canRelease)("a release", () => {
     const program = join(tools, "node_modules/.bin", runtime);
     await expectPackageRuns(folder, program, cluster, run);
     await expectMutualExclusion(folder, program, run);
+  });
+
+  it("connects over a WebSocket when an application bundles it with webpack", async () => {
+    const { tools, folder, file } = setUpProject("webpack-cli@6");
+    execFileSync("npm", ["install", "--silent", file], { cwd: folder });
+    copyFileSync(join(root, "docs/examples/first-lock.ts"), join(folder, "close.mjs"));
+    const args = ["--entry", "./close.mjs", "--target", "node", "--mode", "production"];
+    execFileSync(join(tools, "node_modules/.bin/webpack"), args, { cwd: folder });
+    const proxy = await ClientProxy.start(cluster.urls);
+    onTestFinished(() => proxy.close());
+    const first = proxy.response(/^HTTP/);
+    const environment = { HOLDFAST_ENDPOINTS: cluster.urls.map((url) => proxy.urlOf(url)).join() };
+
+    const result = await startFile(process.execPath, ["dist/main.js"], { cwd: folder, environment }).ended;
+
+    expect(result).toMatchObject({ code: 0, stdout: expect.stringContaining("closed: 42") });
+    expect(await first).toMatch(/^HTTP\/1.1 101/);
   });
 
   /**
