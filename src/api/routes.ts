@@ -533,7 +533,8 @@ export const routes = {
   "transfer-leadership": {
     method: "POST",
     needs: "admin",
-    admission: "ordinary",
+    // An operator needs it most when the leader is overloaded.
+    admission: "release",
     path: "/v1/cluster",
     verb: "transfer-leadership",
     query: noQuery,

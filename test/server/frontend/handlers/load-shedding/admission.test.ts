@@ -67,6 +67,8 @@ async function expectHolderAndOperatorServed(): Promise<void> {
     await overHttp("DELETE", `/v1/sessions/${sessionId}`, {}),
   ];
   expect(responses.map((text) => text.slice(9, 12))).toEqual(responses.map(() => "200"));
+  const transfer = await overHttp("POST", "/v1/cluster:transfer-leadership", {});
+  expect(transfer).toMatch(/^HTTP\/1.1 (202|409)/);
 }
 
 const mixedBatch = {
