@@ -132,7 +132,11 @@ function describeLiveness(holder: HolderView): string | undefined {
 
 function holderSteps(name: string, holder: HolderView): readonly NextStep[] {
   if (holder.sessionRef === "_keys")
-    return [{ text: "The client may be alive. Once it has stopped, delete its key with DEL." }];
+    return [
+      {
+        text: "The client may be alive. Read its key with GET. Once the client has stopped, delete the key with DELIFEQ and that value, which spares a later holder.",
+      },
+    ];
   const liveness = livenessOf(holder);
   if (liveness === "idle" || liveness === "silent") return [goneStep(name, holder)];
   return [

@@ -323,7 +323,7 @@ export const lockCommands: CommandTable = {
     },
     examples: {
       "holdfast revoke deploy/prod --in 5m --reason 'hotfix first'": "give the holder five minutes to finish",
-      "holdfast revoke deploy/prod --reason 'on vacation' --holder-is-gone":
+      "holdfast revoke deploy/prod --fence 1882642449432578 --reason 'on vacation' --holder-is-gone":
         "lift an abandoned deploy freeze",
     },
     load: async () => (await import("./revoke.ts")).revoke,
