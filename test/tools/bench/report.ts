@@ -18,6 +18,9 @@ export interface BenchResult {
   readonly comparisons: readonly Comparison[];
 }
 
+/** Two identical clusters can differ by this fraction for a whole run, which its rounds do not show. */
+const controlSpread = 0.07;
+
 export function formatComparison({ title, figures }: Comparison): string {
   return formatTable(`\`${title}\``, figures);
 }
@@ -43,5 +46,6 @@ function formatMean(values: readonly number[]): string {
 function formatRatio(own: readonly number[], other: readonly number[]): string {
   const paired = pairedRatio(own, other);
   if (paired === undefined || own.join() === other.join()) return "";
-  return ` (${paired.ratio.toFixed(2)} ± ${paired.margin.toFixed(2)})`;
+  const margin = Math.hypot(paired.margin, controlSpread * paired.ratio);
+  return ` (${paired.ratio.toFixed(2)} ± ${margin.toFixed(2)})`;
 }
