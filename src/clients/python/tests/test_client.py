@@ -432,7 +432,8 @@ async def test_changes():
 
 async def test_health():
     """reports a healthy cluster, an unreachable one and a closed client"""
-    assert h.health()
+    health = h.health()
+    assert health, health.reason
     assert "refused" in (await Holdfast("127.0.0.1:1").health_async()).reason
     h.close()
     assert not h.health()
