@@ -3,7 +3,7 @@ import { present } from "../../base/assert.ts";
 import { compareStrings } from "../../base/order.ts";
 import { printable } from "../../base/printable.ts";
 import { shellQuote } from "../../base/shell-quote.ts";
-import { lockDelayOf, minHoldEnd } from "../../core/locks/endings.ts";
+import { handBackEnd, lockDelayOf, minHoldEnd } from "../../core/locks/endings.ts";
 import { isOverdue, type JobStatus, jobStatusesOf, runningSinceOf } from "../../core/locks/job-state.ts";
 import { type Barrier, keysSessionId, type MachineState } from "../../core/locks/records.ts";
 import { forceUnlockCommand } from "../force-unlock.ts";
@@ -89,7 +89,8 @@ function* barriersAfterRestore(state: MachineState): Generator<PredictedBarrier,
       const { grant, resources } = claim;
       if (grant === undefined) continue;
       const delayUntil = Math.max(state.now + lockDelayOf(state, claim), minHoldEnd(claim));
-      yield { fence: grant.fence, resources, session, delayUntil, handBackUntil: session.expiresAt };
+      const handBackUntil = handBackEnd(state, claim, { reason: "session-killed", at: state.now });
+      yield { fence: grant.fence, resources, session, delayUntil, handBackUntil };
     }
   }
 }

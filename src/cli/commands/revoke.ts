@@ -105,7 +105,7 @@ async function revokeHold({ client, name, options, output }: Revocation, holder:
       ? "The holder is notified on its next renewal. The lock becomes available once the holder has stopped."
       : holderIsGone === true
         ? "The lock becomes available after its lock-delay."
-        : `The lock becomes available once the holder is notified or its lease expires. ${adviceFor(name, fence, reason)}`;
+        : `The lock becomes available once the holder is notified, or its lease and the lock-delay have passed. ${adviceFor(name, fence, reason)}`;
   output.data(
     response,
     `${left === undefined ? "revoked" : "revoking"} ${printable(name)} from ${who}${when}\n${availability}`,

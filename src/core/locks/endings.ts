@@ -36,7 +36,7 @@ import {
 import { claimRejectionOf, leaveHolders, leaveQueue } from "./resources.ts";
 import { dropRevoked } from "./revoked.ts";
 import { freeSlots } from "./slots.ts";
-import { namesVersion } from "./versions.ts";
+import { delayedHandBackVersion, namesVersion } from "./versions.ts";
 
 const noResources: readonly ClaimedResource[] = [];
 
@@ -49,8 +49,8 @@ const forgetBatchMax = 8;
 
 /**
  * The kind of barrier raised for each end reason. `delay`: a lock-delay. `hand-back`: a lock-delay plus a
- * hand-back period. That period lasts until the holder acknowledges the end of the hold or the holder's lease
- * expires.
+ * hand-back period. That period lasts until the holder acknowledges the end of the hold or, at the latest,
+ * until `handBackEnd`.
  */
 const barrierAfter: Readonly<Record<ClaimEndReason, "nothing" | "delay" | "hand-back">> = {
   refused: "nothing",
@@ -78,6 +78,23 @@ export function minHoldEnd({ grant, terms: { minHoldMs } }: Claim): number {
 
 export function lockDelayOf({ settings }: MachineState, { session, terms }: Claim): number {
   return terms.lockDelayMs ?? session.lockDelayMs ?? present(settings, "settings").lockDelayMs;
+}
+
+/**
+ * Returns the cluster time at which a hand-back ends without an acknowledgment. A partitioned holder cannot tell a
+ * revoke or kill from an expiry, so it may use the lock-delay after its lease to stop its work. In contrast, it
+ * knows its max-hold in advance.
+ */
+export function handBackEnd(
+  state: MachineState,
+  claim: Claim,
+  end: { readonly reason: ClaimEndReason; readonly at: number },
+): number {
+  const { expiresAt } = claim.session;
+  // `kill-gone-session` has already ended the lease.
+  const isDelayed =
+    state.version >= delayedHandBackVersion && end.reason !== "max-hold" && expiresAt > end.at;
+  return expiresAt + (isDelayed ? lockDelayOf(state, claim) : 0);
 }
 
 /**
@@ -262,7 +279,7 @@ export function endClaim(
   if (barrierKind !== "nothing" || isWithinMinHold) {
     const delayMs = barrierKind === "nothing" ? 0 : lockDelayOf(state, claim);
     const delayUntil = Math.max(details.at + delayMs, isWithinMinHold ? minHoldEnd(claim) : 0);
-    const handBackUntil = isHandedBack ? session.expiresAt : 0;
+    const handBackUntil = isHandedBack ? handBackEnd(state, claim, details) : 0;
     hasBarrier = raiseBarrier(state, claim, resources, { delayUntil, handBackUntil });
   }
   if (!hasBarrier) for (const claimed of resources) freeSlots(claimed);

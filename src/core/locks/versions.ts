@@ -88,3 +88,6 @@ export const forgetClaimsVersion = 12;
 
 /** First version in which attempts have IDs, and jobs can have schedules. */
 export const attemptsVersion = 12;
+
+/** First version in which the hand-back after a revoke or kill lasts one lock-delay beyond the lease. */
+export const delayedHandBackVersion = 13;

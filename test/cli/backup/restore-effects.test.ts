@@ -40,7 +40,7 @@ it("the preview predicts a restore's hand-backs without performing it", () => {
     .filter(({ handBackUntil, delayUntil }) => handBackUntil > delayUntil)
     .map(({ fence, handBackUntil }) => ({ fence, blockedMs: handBackUntil - state.now }))
     .sort((a, b) => b.blockedMs - a.blockedMs || a.fence - b.fence);
-  expect([count, actual.length]).toEqual([2_101, 2_101]);
+  expect([count, actual.length]).toEqual([2_102, 2_102]);
   expect(items).toMatchObject(actual.slice(0, 1_000));
 });
 

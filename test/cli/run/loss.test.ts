@@ -132,6 +132,20 @@ describe("a run whose hold is about to end", () => {
 });
 
 describe("a run whose lease lapses", () => {
+  it.each(["revoke", "killSession"] as const)(
+    "ends before the next run starts, after a missed %s",
+    async (end) => {
+      const run = await startRun(world, "run a", stubborn);
+      run.machine.isPartitioned = true;
+
+      await world[end]("a");
+      const next = await startRun(world, "run a");
+
+      expect(await world.until(run.ended)).toBe(90);
+      expect(next.command.span.startMs).toBeGreaterThan(run.command.span.endMs);
+    },
+  );
+
   it.each([
     ["--grace 2s", 2_000],
     ["--grace 1h", 5_000],

@@ -238,11 +238,13 @@ export class Model {
     if (!wasHeld || !lostReasons.includes(reason)) return;
     const isReported = handedBack.includes(reason);
     const isBack = isReported && !(reason === "revoked" && c.revoked?.isGone === true);
+    const delay = c.delay ?? c.session.delay ?? this.#defaultDelay;
+    const isUnforeseen = reason !== "max-hold" && c.session.expiresAt > at;
     const barrier: ModelBarrier = {
       parts: c.parts.map((part) => ({ ...part })),
       fence: c.fence,
-      delayUntil: at + (c.delay ?? c.session.delay ?? this.#defaultDelay),
-      handUntil: isBack ? c.session.expiresAt : 0,
+      delayUntil: at + delay,
+      handUntil: isBack ? c.session.expiresAt + (isUnforeseen ? delay : 0) : 0,
     };
     if (Math.max(barrier.delayUntil, barrier.handUntil) > this.now) this.barriers.push(barrier);
     if (isReported && c.session.end === undefined) {

@@ -19,6 +19,7 @@ import {
   type Session,
 } from "../../../src/core/locks/records.ts";
 import { stateHash } from "../../../src/core/locks/snapshot/hash.ts";
+import { delayedHandBackVersion } from "../../../src/core/locks/versions.ts";
 import type { Entry, LogBoundary } from "../../../src/core/raft/types.ts";
 import type { NodeEvent } from "../../../src/server/node/host.ts";
 import type { StartState } from "../../../src/server/node/snapshot-loader.ts";
@@ -585,8 +586,16 @@ export class Recorder {
         // failover grace.
         const latest = Math.max(until, this.#mayHaveMoved(session, end.revision) ? session.expiresAt : 0);
         const isNamedHolder = end.reason === "revoked" && session.id.startsWith("as.");
+        const isDelayed = state.version >= delayedHandBackVersion && end.reason !== "max-hold";
+        const extraMs = isDelayed ? lockDelayMs : 0;
         const handBack = isByOthers
-          ? { until, latest, sessionId: session.id, revision: end.revision, isNamedHolder }
+          ? {
+              until: until + extraMs,
+              latest: latest + extraMs,
+              sessionId: session.id,
+              revision: end.revision,
+              isNamedHolder,
+            }
           : undefined;
         // Only a single-resource claim can be shrunk.
         const left = claim.requested.length === 1 ? permits : permitsAsked(claimed);
