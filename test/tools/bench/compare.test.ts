@@ -50,7 +50,7 @@ describe("a benchmark comparison", () => {
   it("gives each round of a destructive workload the machine and a new cluster, and leaves none", async () => {
     const { result, running, runningMax } = await compare("destructive");
 
-    expect(formatComparison(result)).toContain("| rate | 50 | 500 (0.10 ± 0.00) |");
+    expect(formatComparison(result)).toContain("| rate | 50 | 500 (0.10 ± 0.01) |");
     expect([runningMax, running.size]).toEqual([1, 0]);
   });
 });

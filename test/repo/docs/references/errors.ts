@@ -17,7 +17,7 @@ export const reasons: Readonly<Record<string, Described<string>>> = {
     capacity: "Too few permits are free.",
     "queue-ahead": "An earlier claim is waiting.",
     "lock-delay": "The resource is in lock-delay, or within a `minHoldMs`.",
-    "hand-back": "The previous holder's lease has not run out.",
+    "hand-back": "The previous holder may still be working.",
     deadlock: "Waiting would complete a wait-for cycle. Only in a rejection.",
     timeout: "`waitMs` elapsed, and the cause is no longer known.",
   } satisfies Described<BlockReason | "timeout">,
