@@ -16,7 +16,7 @@ let fence: number;
 
 beforeAll(async () => {
   old = await Cluster.start({ inProcess: true });
-  fence = await lock(await old.leader(), "the-holder-of-the-old-one", "orders");
+  fence = await lock(await old.leader(), "the-holder-of-the-old-one", "orders", 6_000);
   file = join(old.directory, "monday.backup");
 });
 
@@ -44,8 +44,8 @@ async function request(
 }
 
 /** Opens a session, acquires a free lock, and returns its fencing token. */
-async function lock(node: ClusterNode, sessionId: string, name: string): Promise<number> {
-  const opened = await request(node, "POST", "/v1/sessions", { sessionId, ttlMs: 6_000 });
+async function lock(node: ClusterNode, sessionId: string, name: string, ttlMs = 60_000): Promise<number> {
+  const opened = await request(node, "POST", "/v1/sessions", { sessionId, ttlMs });
   expect([200, 201]).toContain(opened.status);
   const claim = { sessionId, claimId: `${sessionId}-${name}`, waitMs: 60_000, pollMs: 25_000 };
   const held = await request(node, "POST", `/v1/locks/${name}:acquire`, claim);
