@@ -15,6 +15,8 @@ const proxiedCallsMax = 16;
 export class Discovery {
   /** The client's requests. */
   inFlight = 0;
+  /** Called when a query has opened another address. */
+  onConnected: (() => void) | undefined;
   readonly #addresses: Addresses;
   readonly #queries = new Map<Address, { readonly attempt: Try; readonly ended: Promise<unknown> }>();
   /** In a row. */
@@ -90,8 +92,12 @@ export class Discovery {
       attempt.isUnreached = !address.isOpen;
       this.abandonUnreached();
     };
-    const forget = (): boolean => this.#queries.delete(address);
-    const ended = this.#addresses.send(attempt).then(forget, forget);
+    const wasOpen = address.isOpen;
+    const end = (): void => {
+      this.#queries.delete(address);
+      if (address.isOpen && !wasOpen) this.onConnected?.();
+    };
+    const ended = this.#addresses.send(attempt).then(end, end);
     this.#queries.set(address, { attempt, ended });
     return ended;
   }

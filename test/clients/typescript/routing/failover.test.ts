@@ -111,6 +111,17 @@ it("pending requests share one poll for a new leader, and are resent as soon as 
   expect([openPolls.size, pendingTimers.size]).toEqual([0, 0]);
 });
 
+it("a client with one connection polls for a new leader as soon as it has opened a second", async () => {
+  const requests = await clientOfSilentLeader();
+  void requests.request(listLocks);
+  await vi.advanceTimersByTimeAsync(300);
+
+  elect(n2);
+  await vi.advanceTimersByTimeAsync(1);
+
+  expect(sent).toContain(`${n2} /v1/locks`);
+});
+
 it("a waiting request polls for a new leader at most once a minute if the nodes do not support long polling", async () => {
   const requests = await clientOfSilentLeader();
   cluster.holdsPolls = false;
