@@ -3,6 +3,8 @@
  * reports the events that ZooKeeper would fire. It derives them by comparing each node with its previous
  * state, so the same code serves a single commit and a reload after a gap in the change feed.
  */
+
+import { SetMap } from "../../base/set-map.ts";
 import { headPath, isValidPath, nameOf, parentOf, sessionOfPath, sessionPathOf } from "./paths.ts";
 import type { WatchedEvent } from "./protocol.ts";
 import { decodeNode, type Values, type ZNode, zxidOfHead } from "./records.ts";
@@ -24,9 +26,9 @@ export class Tree {
   readonly #nodes = new Map<string, ZNode>();
   readonly #sessions = new Map<number, number>();
   /** The names of each node's children. */
-  readonly #children = new Map<string, Set<string>>();
+  readonly #children = new SetMap<string, string>();
   /** The paths of each session's ephemeral nodes. */
-  readonly #ephemerals = new Map<number, Set<string>>();
+  readonly #ephemerals = new SetMap<number, string>();
   readonly #listeners = new Set<(change: TreeChange) => void>();
 
   get head(): string {
@@ -115,10 +117,10 @@ export class Tree {
   #replace(path: string, before: ZNode | undefined, after: ZNode | undefined): void {
     if (after === undefined) this.#nodes.delete(path);
     else this.#nodes.set(path, after);
-    if (path !== "/")
-      (after === undefined ? removeFrom : addTo)(this.#children, parentOf(path), nameOf(path));
-    if (before !== undefined) removeFrom(this.#ephemerals, before.owner, path);
-    if (after !== undefined && after.owner !== 0) addTo(this.#ephemerals, after.owner, path);
+    if (after === undefined) this.#children.remove(parentOf(path), nameOf(path));
+    else if (path !== "/") this.#children.add(parentOf(path), nameOf(path));
+    if (before !== undefined) this.#ephemerals.remove(before.owner, path);
+    if (after !== undefined && after.owner !== 0) this.#ephemerals.add(after.owner, path);
   }
 }
 
@@ -133,13 +135,4 @@ function eventsOf(
   if (before !== undefined) events.push({ kind: "deleted", path });
   if (after !== undefined) events.push({ kind: "created", path });
   return [...events, { kind: "childrenChanged", path: parentOf(path) }];
-}
-
-export function addTo<Key, Item>(index: Map<Key, Set<Item>>, key: Key, item: Item): void {
-  index.set(key, (index.get(key) ?? new Set<Item>()).add(item));
-}
-
-export function removeFrom<Key, Item>(index: Map<Key, Set<Item>>, key: Key, item: Item): void {
-  const items = index.get(key);
-  if (items?.delete(item) === true && items.size === 0) index.delete(key);
 }

@@ -3,8 +3,9 @@
  * reads the tree, and the tree reports a change in the step that applies it. So a watch fires only for a
  * later change, and before any response that shows this change.
  */
+
+import { SetMap } from "../../base/set-map.ts";
 import { Rejection, type WatchedEvent } from "./protocol.ts";
-import { addTo, removeFrom } from "./tree.ts";
 
 /** As in ZooKeeper, a watch for a node's creation is a data watch. */
 export type WatchKind = "data" | "children";
@@ -24,17 +25,16 @@ const firedBy: Readonly<Record<WatchedEvent["kind"], readonly WatchKind[]>> = {
 
 export class Watches {
   /** Both maps identify a watch by its kind and path. */
-  readonly #watchers = new Map<string, Set<ZNodeWatcher>>();
-  readonly #byWatcher = new Map<ZNodeWatcher, Set<string>>();
+  readonly #watchers = new SetMap<string, ZNodeWatcher>();
+  readonly #byWatcher = new SetMap<ZNodeWatcher, string>();
   readonly #sizeMax: number;
-  #size = 0;
 
   constructor(sizeMax: number) {
     this.#sizeMax = sizeMax;
   }
 
   get size(): number {
-    return this.#size;
+    return this.#watchers.size;
   }
 
   has(watcher: ZNodeWatcher, kind: WatchKind, path: string): boolean {
@@ -45,23 +45,19 @@ export class Watches {
     if (this.has(watcher, kind, path)) return;
     if ((this.#byWatcher.get(watcher)?.size ?? 0) >= watchesPerConnectionMax)
       throw new Rejection("systemError", `a connection can have at most ${watchesPerConnectionMax} watches`);
-    if (this.#size >= this.#sizeMax)
+    if (this.size >= this.#sizeMax)
       throw new Rejection("systemError", `rejected a watch: the bridge has ${this.#sizeMax} (--watches-max)`);
-    this.#size++;
-    addTo(this.#watchers, `${kind} ${path}`, watcher);
-    addTo(this.#byWatcher, watcher, `${kind} ${path}`);
+    this.#watchers.add(`${kind} ${path}`, watcher);
+    this.#byWatcher.add(watcher, `${kind} ${path}`);
   }
 
   remove(watcher: ZNodeWatcher, kind: WatchKind, path: string): void {
-    if (this.has(watcher, kind, path)) this.#size--;
-    removeFrom(this.#watchers, `${kind} ${path}`, watcher);
-    removeFrom(this.#byWatcher, watcher, `${kind} ${path}`);
+    this.#watchers.remove(`${kind} ${path}`, watcher);
+    this.#byWatcher.remove(watcher, `${kind} ${path}`);
   }
 
   removeAll(watcher: ZNodeWatcher): void {
-    for (const watch of this.#byWatcher.get(watcher) ?? []) removeFrom(this.#watchers, watch, watcher);
-    this.#size -= this.#byWatcher.get(watcher)?.size ?? 0;
-    this.#byWatcher.delete(watcher);
+    for (const watch of this.#byWatcher.removeAll(watcher)) this.#watchers.remove(watch, watcher);
   }
 
   /** Notifies each affected watcher once, even if it has both kinds of watch. */

@@ -60,8 +60,7 @@ export function storeAttempts(state: MachineState, hold: HoldAttempts): void {
   const { attempts, attemptLeases } = state;
   unindexLeases(state, hold.claimId);
   attempts.set(hold.claimId, hold);
-  for (const ref of leasesOf(hold))
-    attemptLeases.set(ref, (attemptLeases.get(ref) ?? new Set<string>()).add(hold.claimId));
+  for (const ref of leasesOf(hold)) attemptLeases.add(ref, hold.claimId);
 }
 
 export function dropAttempts(state: MachineState, claimId: string): void {
@@ -70,11 +69,7 @@ export function dropAttempts(state: MachineState, claimId: string): void {
 }
 
 function unindexLeases({ attempts, attemptLeases }: MachineState, claimId: string): void {
-  for (const ref of leasesOf(attempts.get(claimId))) {
-    const claimIds = attemptLeases.get(ref);
-    claimIds?.delete(claimId);
-    if (claimIds?.size === 0) attemptLeases.delete(ref);
-  }
+  for (const ref of leasesOf(attempts.get(claimId))) attemptLeases.remove(ref, claimId);
 }
 
 export function leasesOf(hold: HoldAttempts | undefined): readonly string[] {

@@ -34,7 +34,6 @@ import {
   type Touched,
 } from "./records.ts";
 import { claimRejectionOf, leaveHolders, leaveQueue } from "./resources.ts";
-import { dropRevoked } from "./revoked.ts";
 import { freeSlots } from "./slots.ts";
 import { delayedHandBackVersion, namesVersion } from "./versions.ts";
 
@@ -269,7 +268,7 @@ export function endClaim(
   // original request.
   claim.resources = noResources;
   if (wasHeld) endReservations(state, resources);
-  if (claim.revocation !== undefined) dropRevoked(state, claim);
+  if (claim.revocation !== undefined) state.revoked.remove(claim.session, claim);
   const isHolderGone = wasHeld && details.reason === "revoked" && claim.revocation?.isGone === true;
   const barrierKind = !wasHeld ? "nothing" : isHolderGone ? "delay" : barrierAfter[details.reason];
   const isHandedBack = barrierKind === "hand-back";

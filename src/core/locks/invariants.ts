@@ -104,9 +104,7 @@ function checkClaims(state: MachineState): void {
     }
     if (claim.grant !== undefined) fences[granted++] = claim.grant.fence;
   }
-  let revoked = 0;
-  for (const claims of state.revoked.values()) revoked += claims.size;
-  assert(revoked === counts.revoked, "wrong count of revoked holds");
+  assert(state.revoked.size === counts.revoked, "wrong count of revoked holds");
   const { held, waiting, ended } = counts;
   assert(held === state.heldCount && waiting === state.waitingCount, "wrong count of held or waiting claims");
   let unseen = 0;

@@ -8,6 +8,8 @@
  * A lock never becomes unavailable to a skipped waiter, because no later claim can acquire the lock
  * exclusively before that waiter. See Guarantees §3, §7.
  */
+
+import { partitionPoint } from "../../base/order.ts";
 import { freePermits } from "./barriers.ts";
 import {
   type AwakeWaiter,
@@ -142,14 +144,7 @@ function nextAwake(
 
 /** Returns the index of the first waiter whose ordering key is greater than `queueOrder` (binary search). */
 function indexAfter(awake: readonly AwakeWaiter[], queueOrder: number): number {
-  let from = 0;
-  let to = awake.length;
-  while (from < to) {
-    const middle = (from + to) >>> 1;
-    if ((awake[middle] as AwakeWaiter).queueOrder <= queueOrder) from = middle + 1;
-    else to = middle;
-  }
-  return from;
+  return partitionPoint(awake, (waiter) => waiter.queueOrder <= queueOrder);
 }
 
 /**

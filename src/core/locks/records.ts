@@ -4,6 +4,7 @@
  */
 
 import type { Scan } from "../../base/scan.ts";
+import type { SetMap } from "../../base/set-map.ts";
 import type { ClaimTerms, JobReport, LockMode, Metadata, ResourceRequest } from "./commands.ts";
 import type { DeadlineQueue } from "./deadlines.ts";
 import type { FreeSlots } from "./free-slots.ts";
@@ -665,8 +666,8 @@ export interface MachineState {
   awake: AwakeWaiter[];
   /** Resources and waiters whose expired deadlines the current entry has already handled. */
   readonly settled: Set<LiveResource | Claim>;
-  /** Revoked holds in their grace period, by session (`revoked.ts`). */
-  readonly revoked: Map<Session, Set<Claim>>;
+  /** Revoked holds in their grace period, by session, so that each renewal can report them. Derived. */
+  readonly revoked: SetMap<Session, Claim>;
   /** Barriers, by the fencing token of the ended hold. */
   readonly barriers: Map<number, Barrier>;
   /** Notes by lock name, in the order in which they were created. */
@@ -676,7 +677,7 @@ export interface MachineState {
   /** Attempts, by the claim ID of their hold. */
   readonly attempts: Map<string, HoldAttempts>;
   /** The holds that have an open attempt with a lease, by that session's ref. Derived, so snapshots omit it. */
-  readonly attemptLeases: Map<string, Set<string>>;
+  readonly attemptLeases: SetMap<string, string>;
   /** Reports on holds that have not ended yet, by claim ID. */
   readonly reports: Map<string, JobReport>;
   /** The IDs of the waiting claims that are standbys. */

@@ -10,7 +10,6 @@ import { endDueAround } from "./expiry.ts";
 import { markDeadline } from "./live-claims.ts";
 import type { Outcome } from "./outcomes.ts";
 import { isKey, type MachineState, type Touched } from "./records.ts";
-import { addRevoked } from "./revoked.ts";
 
 /**
  * Revokes a claim. A repeated revocation can move the deadline earlier, or assert that the holder has
@@ -37,7 +36,7 @@ export function revoke(state: MachineState, command: RevokeCommand, touched: Tou
     endClaim(state, claim, { reason: "revoked", at: state.now }, touched);
   else {
     claim.revision = state.revision;
-    addRevoked(state, claim);
+    state.revoked.add(claim.session, claim);
     state.changes.push({ claim, state: "held", leftMs: until - state.now });
     markDeadline(state, claim);
   }

@@ -1,4 +1,6 @@
 /** Arithmetic on ranges of revisions. */
+
+import { partitionPoint } from "../../base/order.ts";
 import type { RevisionRange } from "./contract.ts";
 
 export function overlaps(a: RevisionRange, b: RevisionRange): boolean {
@@ -43,13 +45,7 @@ export function findOverlap(
   ranges: readonly RevisionRange[],
   wanted: RevisionRange,
 ): RevisionRange | undefined {
-  let [low, high] = [0, ranges.length];
-  while (low < high) {
-    const middle = (low + high) >> 1;
-    if ((ranges[middle] as RevisionRange).throughRevision <= wanted.afterRevision) low = middle + 1;
-    else high = middle;
-  }
-  const found = ranges[low];
+  const found = ranges[partitionPoint(ranges, (range) => range.throughRevision <= wanted.afterRevision)];
   return found !== undefined && overlaps(found, wanted) ? found : undefined;
 }
 

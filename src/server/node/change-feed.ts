@@ -3,6 +3,8 @@
  * them. The feed is not part of the replicated state or of snapshots. After a restart, it is rebuilt from the
  * log.
  */
+
+import { partitionPoint } from "../../base/order.ts";
 import type { ResourceRequest } from "../../core/locks/commands.ts";
 import {
   type Claim,
@@ -91,14 +93,7 @@ export class Changes {
 
   /** Returns the index in `list` of the first change after `revision`. */
   indexAfter(revision: number): number {
-    let from = 0;
-    let to = this.#list.length;
-    while (from < to) {
-      const middle = (from + to) >>> 1;
-      if ((this.#list[middle] as Change).revision > revision) to = middle;
-      else from = middle + 1;
-    }
-    return from;
+    return partitionPoint(this.#list, (change) => change.revision <= revision);
   }
 
   /**

@@ -1,4 +1,6 @@
 /** Creates an empty lock machine state whose table keeps most claims packed. */
+
+import { SetMap } from "../../../base/set-map.ts";
 import { DeadlineQueue } from "../deadlines.ts";
 import { OrderedSet } from "../ordered-set.ts";
 import type { MachineState } from "../records.ts";
@@ -27,12 +29,12 @@ export function createLockState(options: TableOptions = {}): MachineState {
     mayUnblock: new Set(),
     awake: [],
     settled: new Set(),
-    revoked: new Map(),
+    revoked: new SetMap(),
     barriers: new Map(),
     notes: new Map(),
     jobs: new Map(),
     attempts: new Map(),
-    attemptLeases: new Map(),
+    attemptLeases: new SetMap(),
     reports: new Map(),
     acknowledged: new Set(),
     standbys: new Set(),

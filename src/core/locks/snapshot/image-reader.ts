@@ -24,7 +24,6 @@ import {
   type Session,
 } from "../records.ts";
 import { createSemaphore, joinHolders, joinQueue, lockRecord } from "../resources.ts";
-import { addRevoked } from "../revoked.ts";
 import { insertSession } from "../sessions.ts";
 import type {
   BarrierImage,
@@ -207,7 +206,7 @@ export class ImageReader {
             ),
           )
         : this.#addEmbeddedLocks(claim, locks);
-    if (claim.revocation !== undefined) addRevoked(state, claim);
+    if (claim.revocation !== undefined) state.revoked.add(claim.session, claim);
     indexClaim(state, claim);
     if (claim.state === "held" && claim.grant === undefined)
       throw new ImageError(`claim ${id} is held without a grant`);
