@@ -1,4 +1,9 @@
+export interface HostPort {
+  readonly host: string;
+  readonly port: number;
+}
+
 /** Formats `host:port`, with an IPv6 address in brackets. */
-export function formatAddress({ host, port }: { readonly host: string; readonly port: number }): string {
+export function formatAddress({ host, port }: HostPort): string {
   return `${host.includes(":") ? `[${host}]` : host}:${port}`;
 }

@@ -4,7 +4,7 @@ import { statSync } from "node:fs";
 import type { AddressInfo, Server } from "node:net";
 import { resolve } from "node:path";
 import { errorMessageOf } from "../../base/error-message.ts";
-import { formatAddress } from "../../base/host-port.ts";
+import { formatAddress, type HostPort } from "../../base/host-port.ts";
 import type { Bridge } from "../../bridges/common/monitor.ts";
 import type { ZooKeeperLimits } from "../../bridges/zookeeper/bridge.ts";
 import { mustSucceed } from "../api-failure.ts";
@@ -14,11 +14,6 @@ import { connect, withOutageAdvice } from "../http-client.ts";
 import type { Output } from "../output.ts";
 import { createServiceLog, withQueuedStderr } from "../service-log.ts";
 import { type StopReason, watchForStop } from "../signals.ts";
-
-interface ListenAddress {
-  readonly host: string;
-  readonly port: number;
-}
 
 interface MonitorOption {
   readonly monitor?: string;
@@ -84,14 +79,14 @@ export async function opentofu({
   });
 }
 
-function parseMonitorAddress({ monitor }: MonitorOption): ListenAddress | undefined {
+function parseMonitorAddress({ monitor }: MonitorOption): HostPort | undefined {
   return monitor === undefined ? undefined : parseListenAddress(monitor);
 }
 
 /** Returns a function that stops the monitor. */
 async function maybeStartMonitor(
   bridge: Bridge,
-  address: ListenAddress | undefined,
+  address: HostPort | undefined,
   output: Output,
 ): Promise<() => void> {
   if (address === undefined) return () => undefined;
@@ -106,7 +101,7 @@ async function maybeStartMonitor(
 }
 
 /** Parses `[HOST:]PORT`. The default host is the loopback address. */
-function parseListenAddress(text: string): ListenAddress {
+function parseListenAddress(text: string): HostPort {
   const [, host, port] = /^(?:\[?(.*?)\]?:)?(\d+)$/.exec(text) ?? [];
   if (port === undefined || Number(port) > 65_535)
     throw usageError(`invalid listen address "${text}": expected PORT or HOST:PORT`);
@@ -121,7 +116,7 @@ function startFailure(error: unknown): unknown {
 }
 
 /** Returns the address that the server is bound to, with the actual port if port 0 was requested. */
-async function listen(server: Server, address: ListenAddress): Promise<string> {
+async function listen(server: Server, address: HostPort): Promise<string> {
   try {
     await once(server.listen(address), "listening");
   } catch (error) {

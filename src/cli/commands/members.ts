@@ -6,11 +6,10 @@
 import { once } from "node:events";
 import { connect as dial } from "node:net";
 import type { ClusterView, MembersChange, MemberView, QuorumView } from "../../api/types.ts";
-import { formatAddress } from "../../base/host-port.ts";
+import { formatAddress, type HostPort } from "../../base/host-port.ts";
 import { exchange, sleep } from "../../clients/typescript/transport/index.ts";
 import { problemOf } from "../../clients/typescript/values/index.ts";
 import { readAddress } from "../../server/config/address.ts";
-import type { HostPort } from "../../server/config/types.ts";
 import { mustSucceed, type TypedResponse } from "../api-failure.ts";
 import type { Online } from "../declare.ts";
 import { CliError, exitCodes } from "../exit-codes.ts";

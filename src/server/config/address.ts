@@ -3,7 +3,8 @@
  * connections.
  */
 import { isIP } from "node:net";
-import type { ClusterConfig, HostPort } from "./types.ts";
+import type { HostPort } from "../../base/host-port.ts";
+import type { ClusterConfig } from "./types.ts";
 
 /** The parsed address, or a suggested fix. */
 export type AddressParseResult =

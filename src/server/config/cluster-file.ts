@@ -5,6 +5,7 @@
  */
 import { readFileSync } from "node:fs";
 import { dirname, resolve } from "node:path";
+import type { HostPort } from "../../base/host-port.ts";
 import { closest } from "./closest.ts";
 import { type IssuerSource, readIssuers } from "./issuers.ts";
 import { ConfigError, type ConfigProblem, type Origin } from "./problems.ts";
@@ -19,13 +20,7 @@ import {
   membersMax,
   splitPath,
 } from "./schema.ts";
-import {
-  type ClusterConfig,
-  defaultTiming,
-  type HostPort,
-  type IssuerConfig,
-  type MemberConfig,
-} from "./types.ts";
+import { type ClusterConfig, defaultTiming, type IssuerConfig, type MemberConfig } from "./types.ts";
 import { type FieldValue, readValue, type ValueParseResult } from "./values.ts";
 import { type YamlMap, YamlReader, type YamlValue } from "./yaml-source.ts";
 

@@ -3,11 +3,11 @@
  * to an explicitly set value, never to a default.
  */
 import { isAllowed } from "../../api/access.ts";
-import { formatAddress } from "../../base/host-port.ts";
+import { formatAddress, type HostPort } from "../../base/host-port.ts";
 import { settingOrder } from "../../core/locks/settings.ts";
 import { canonicalAddress, isLoopback, isWildcard } from "./address.ts";
 import type { ConfigProblem, Origin } from "./problems.ts";
-import { anonymousRole, type ClusterConfig, type HostPort } from "./types.ts";
+import { anonymousRole, type ClusterConfig } from "./types.ts";
 
 /** Where each value came from, by path (`timing.tickMs`, `members[0].peer`). */
 export type Origins = ReadonlyMap<string, Origin>;

@@ -1,11 +1,7 @@
 /** The types and defaults of a parsed cluster file. `cluster-file.ts` does the parsing and validation. */
 import type { AccessRole } from "../../api/access.ts";
+import type { HostPort } from "../../base/host-port.ts";
 import type { Settings } from "../../core/locks/settings.ts";
-
-export interface HostPort {
-  readonly host: string;
-  readonly port: number;
-}
 
 export interface MemberConfig {
   readonly id: string;

@@ -4,9 +4,9 @@
  */
 import { unreachable } from "../../base/assert.ts";
 import { parseDuration } from "../../base/duration.ts";
+import type { HostPort } from "../../base/host-port.ts";
 import { isHostName, readAddress } from "./address.ts";
 import type { FieldType } from "./schema.ts";
-import type { HostPort } from "./types.ts";
 
 export type FieldValue = number | boolean | string | HostPort | readonly string[];
 

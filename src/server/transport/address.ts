@@ -2,15 +2,10 @@
  * The address at which a member is dialed, and its string form `host:port` (with an IPv6 host in brackets).
  * Never resolves names or opens connections.
  */
-
-export interface PeerAddress {
-  readonly host: string;
-  /** 1 to 65535. */
-  readonly port: number;
-}
+import type { HostPort } from "../../base/host-port.ts";
 
 /** Parses `host:port`. Returns undefined if the string is not a valid address. */
-export function parseAddress(text: string): PeerAddress | undefined {
+export function parseAddress(text: string): HostPort | undefined {
   const match = /^(?:\[([^\]]+)\]|([^:[\]]+)):(\d{1,5})$/.exec(text);
   const port = Number(match?.[3]);
   const host = match?.[1] ?? match?.[2];

@@ -4,16 +4,18 @@
  * first probed for liveness. A dead process must not block its successor. Conversely, a node started from a
  * copied data directory must not evict a responsive process.
  */
+
+import { identityMember } from "../../base/identity.ts";
 import { checkHello, type HelloContext, type HelloVerdict, promisedStep } from "./checks.ts";
 import type { PeerConnection } from "./connection.ts";
-import { type Hello, helloMember } from "./hello.ts";
+import type { Hello } from "./hello.ts";
 import { MemberMemory } from "./memory.ts";
 
 export interface Candidate {
   readonly hello: Hello;
   /** Returns this node's state at the time of the decision. */
   readonly self: () => Pick<HelloContext, "identity" | "digest" | "known" | "version">;
-  /** Returns the currently established connections that use the candidate's name. */
+  /** Returns the currently established connections. */
   readonly connections: () => readonly PeerConnection[];
 }
 
@@ -48,7 +50,7 @@ export class PeerAdmission {
   }
 
   #check({ hello, self }: Candidate, otherBoot: HelloContext["otherBoot"]): HelloVerdict {
-    const stepFloor = this.#memory.stepFloor(helloMember(hello), hello.bootId);
+    const stepFloor = this.#memory.stepFloor(identityMember(hello), hello.bootId);
     return checkHello(hello, { ...self(), otherBoot, stepFloor });
   }
 
@@ -57,13 +59,13 @@ export class PeerAdmission {
    * an earlier process of the same incarnation has exited.
    */
   remember(hello: Hello, step = hello.step): boolean {
-    return this.#memory.record(helloMember(hello), hello.bootId, promisedStep({ ...hello, step }));
+    return this.#memory.record(identityMember(hello), hello.bootId, promisedStep({ ...hello, step }));
   }
 }
 
 /** Returns the connections from the same incarnation with a different boot ID. */
 function rivalsOf({ hello, connections }: Candidate): PeerConnection[] {
-  const member = helloMember(hello);
+  const member = identityMember(hello);
   return connections().filter(
     (connection) => connection.member === member && connection.hello?.bootId !== hello.bootId,
   );

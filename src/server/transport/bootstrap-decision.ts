@@ -59,7 +59,6 @@ export type BootstrapDecision =
  */
 export function bootstrapDigest(input: {
   readonly clusterName: string;
-  readonly clusterKey: string | undefined;
   /** The hash of the backup that all initial members are restored from. */
   readonly seed?: string | undefined;
   readonly members: readonly MemberAddress[];
@@ -68,9 +67,8 @@ export function bootstrapDigest(input: {
     .sort((a, b) => compareStrings(a.id, b.id))
     .map(({ id, host, port }) => [id, host, port]);
   const seed = input.seed === undefined ? [] : [input.seed];
-  return sha256Hex(
-    JSON.stringify(["holdfast-founders", input.clusterName, input.clusterKey ?? null, members, ...seed]),
-  );
+  // The null is unused, but members of all releases must compute the same digest.
+  return sha256Hex(JSON.stringify(["holdfast-founders", input.clusterName, null, members, ...seed]));
 }
 
 /**

@@ -7,14 +7,7 @@
  */
 import { type Identity, identityMember, isMember, memberName } from "../../base/identity.ts";
 import type { HandshakeRejectionCode, TransportRejection } from "./contract.ts";
-import {
-  type Hello,
-  helloMember,
-  type KnownMembers,
-  knownIncarnation,
-  protocolMax,
-  protocolMin,
-} from "./hello.ts";
+import { type Hello, type KnownMembers, knownIncarnation, protocolMax, protocolMin } from "./hello.ts";
 import {
   bootstrapMismatchMessage,
   createRejection,
@@ -79,7 +72,7 @@ export function checkHello(hello: Hello, context: HelloContext): HelloVerdict {
   }
   if (isMember(hello) && isMember(identity) && wasRemoved(hello, context.known)) {
     const members = context.known?.members.map(({ id }) => id) ?? [];
-    return reject("removed", removedMemberMessage(helloMember(hello), members));
+    return reject("removed", removedMemberMessage(identityMember(hello), members));
   }
   // This check must come after the check for removed members, so that a removed node still learns of its
   // removal when the member that it dials has since been replaced.
@@ -117,7 +110,7 @@ export function promisedStep(hello: Hello): number {
  */
 function wasRemoved(hello: Hello, known: KnownMembers | undefined): boolean {
   if (known === undefined || hello.since === undefined || known.index <= hello.since) return false;
-  return !known.members.some(({ id }) => id === helloMember(hello));
+  return !known.members.some(({ id }) => id === identityMember(hello));
 }
 
 function reject(code: HandshakeRejectionCode, text: string): HelloVerdict {

@@ -7,13 +7,13 @@
 import type { X509Certificate } from "node:crypto";
 import type { Socket } from "node:net";
 import { performance } from "node:perf_hooks";
-import { memberName } from "../../base/identity.ts";
+import { identityMember, memberName } from "../../base/identity.ts";
 import { DecodeError } from "../../core/codec/entry.ts";
 import { decodeMessage, encodeMessage, forMinorVersion, type PeerMessage } from "../../core/codec/message.ts";
 import type { PeerVerification } from "../certs/verify-peer.ts";
 import type { HelloVerdict } from "./checks.ts";
 import type { TransportRejection } from "./contract.ts";
-import { decodeHello, encodeHello, type Hello, helloMember } from "./hello.ts";
+import { decodeHello, encodeHello, type Hello } from "./hello.ts";
 import { type FrameKind, Link, type LinkLimits } from "./link.ts";
 import {
   badCertificateMessage,
@@ -148,7 +148,7 @@ export class PeerConnection {
 
   /** The peer's `name@incarnation` from its HELLO, or undefined if that has not arrived yet. */
   get member(): string | undefined {
-    return this.#hello === undefined ? undefined : helloMember(this.#hello);
+    return this.#hello === undefined ? undefined : identityMember(this.#hello);
   }
 
   /** The time at which the handshake completed, from `performance.now()`. */

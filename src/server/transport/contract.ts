@@ -56,21 +56,23 @@ export interface TransportRejection {
   readonly exitCode: number;
 }
 
-export type HandshakeRejectionCode =
-  | "protocol"
-  | "wrong-name"
-  | "wrong-target"
-  | "wrong-cluster"
-  | "wrong-founders"
-  | "reinitialised"
-  | "not-a-member"
-  | "duplicate-member"
-  | "rolled-back"
-  | "removed"
-  | "other-incarnation"
-  | "outgrown"
-  | "certificate"
-  | "tls-required";
+export const rejectionCodes = [
+  "protocol",
+  "wrong-name",
+  "wrong-target",
+  "wrong-cluster",
+  "wrong-founders",
+  "reinitialised",
+  "not-a-member",
+  "duplicate-member",
+  "rolled-back",
+  "removed",
+  "other-incarnation",
+  "outgrown",
+  "certificate",
+  "tls-required",
+] as const;
+export type HandshakeRejectionCode = (typeof rejectionCodes)[number];
 
 /** The status of the connection to one peer. */
 export interface PeerStatus {

@@ -2,7 +2,7 @@
  * The HELLO message and its encoding. Each side of a new connection sends one to identify itself before any
  * Raft frame. Decoding validates every field, and `checks.ts` decides whether the two nodes are compatible.
  */
-import { type IdentityState, memberId, type Roster } from "../../base/identity.ts";
+import type { IdentityState, Roster } from "../../base/identity.ts";
 import { DecodeError } from "../../core/codec/entry.ts";
 import { Fields, Source } from "../../core/codec/fields.ts";
 import {
@@ -104,10 +104,6 @@ export interface IncompatibleHello {
 /** Returns the incarnation that `roster` lists for `name`, ignoring properties inherited from Object. */
 export function knownIncarnation(roster: Roster | undefined, name: string): string | undefined {
   return roster !== undefined && Object.hasOwn(roster, name) ? roster[name] : undefined;
-}
-
-export function helloMember(hello: Hello): string {
-  return memberId(hello.name, hello.incarnation);
 }
 
 /**

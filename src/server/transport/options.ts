@@ -10,7 +10,6 @@ export interface TcpTransportOptions {
   readonly clusterName: string;
   /** This node's name, which must also appear in `members`. */
   readonly name: string;
-  readonly clusterKey?: string | undefined;
   /**
    * The members listed in the cluster file. They define the initial membership. Their addresses are dialed
    * until a configuration provides more.

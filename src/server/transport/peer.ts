@@ -10,15 +10,15 @@
  */
 import { isIP, type Socket } from "node:net";
 import { performance } from "node:perf_hooks";
-import { formatAddress } from "../../base/host-port.ts";
+import { formatAddress, type HostPort } from "../../base/host-port.ts";
 import { memberName } from "../../base/identity.ts";
-import { type PeerAddress, parseAddress } from "./address.ts";
+import { parseAddress } from "./address.ts";
 import type { PeerConnection } from "./connection.ts";
 import type { PeerStatus } from "./contract.ts";
 
 export interface PeerOwner {
   /** Returns a socket that has started to connect. */
-  connect(address: PeerAddress): Socket;
+  connect(address: HostPort): Socket;
   /** Called when a dial succeeds. The owner creates the connection and starts the handshake. */
   connected(peer: Peer, socket: Socket): PeerConnection;
   /** Reports evidence that this member's process has exited. */
@@ -48,7 +48,7 @@ export class Peer {
   http: string | undefined;
   /** Whether the peer's port is known to accept TLS. */
   speaksTls = false;
-  #addresses: readonly PeerAddress[] = [];
+  #addresses: readonly HostPort[] = [];
   /** The index of the address to dial next. */
   #next = 0;
   readonly #timing: PeerTiming;
@@ -67,7 +67,7 @@ export class Peer {
    */
   #closes = 0;
   /** The member that last completed an outbound handshake, and the address at which it was reached. */
-  #lastReached: { readonly member: string | undefined; readonly address: PeerAddress } | undefined;
+  #lastReached: { readonly member: string | undefined; readonly address: HostPort } | undefined;
   #lastFrameAtMs: number | undefined;
   #revision = 0;
   #stopped = false;
@@ -253,7 +253,7 @@ export class Peer {
     this.#attempt?.socket.destroy();
   }
 
-  #handleDialFailed(address: PeerAddress, refused: boolean, closesAtStart: number): void {
+  #handleDialFailed(address: HostPort, refused: boolean, closesAtStart: number): void {
     const lastReached = this.#lastReached;
     if (
       refused &&
@@ -282,11 +282,11 @@ export class Peer {
 
 interface Attempt {
   readonly socket: Socket;
-  readonly address: PeerAddress;
+  readonly address: HostPort;
   connection: PeerConnection | undefined;
 }
 
-function isSame(a: PeerAddress, b: PeerAddress | undefined): boolean {
+function isSame(a: HostPort, b: HostPort | undefined): boolean {
   return a.host === b?.host && a.port === b.port;
 }
 

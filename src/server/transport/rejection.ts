@@ -7,8 +7,8 @@ import { Fields, Source } from "../../core/codec/fields.ts";
 import { packRow } from "../../core/codec/shape.ts";
 import type { MemberId } from "../../core/raft/types.ts";
 import { unknownAuthorityMessage } from "../certs/verify-peer.ts";
-import type { HandshakeRejectionCode, TransportRejection } from "./contract.ts";
-import { type Hello, helloMember, type IncompatibleHello, protocolMax, protocolMin } from "./hello.ts";
+import { type HandshakeRejectionCode, rejectionCodes, type TransportRejection } from "./contract.ts";
+import { type Hello, type IncompatibleHello, protocolMax, protocolMin } from "./hello.ts";
 
 /**
  * Creates a rejection. The exit code is 70 for a directory that has lost data, 72 for a removed member, and
@@ -56,8 +56,8 @@ export function wrongClusterMessage(self: Identity, hello: Hello): string {
 
 export function bootstrapMismatchMessage(self: Identity, hello: Hello): string {
   return (
-    `${self.name} and ${hello.name} are both new, but their cluster files differ in the initial members, peer ` +
-    `addresses or cluster key, or they were not restored from the same backup. Use the same cluster file on both, ` +
+    `${self.name} and ${hello.name} are both new, but their cluster files differ in the initial members or peer ` +
+    `addresses, or they were not restored from the same backup. Use the same cluster file on both, ` +
     `create both data directories the same way (holdfast init or holdfast cluster restore), then run: ${serverCommand(hello.name)}`
   );
 }
@@ -134,7 +134,7 @@ export function peerTlsRequiredMessage(self: string): string {
 
 export function duplicateMemberMessage(hello: Hello): string {
   return (
-    `${helloMember(hello)} is already running as another process. Two copies of one data directory would vote ` +
+    `${identityMember(hello)} is already running as another process. Two copies of one data directory would vote ` +
     `twice. Keep the original running and stop the copy; a second member needs its own directory: ` +
     `holdfast init --join --config FILE --id NAME --data NEW-DIR`
   );
@@ -142,7 +142,7 @@ export function duplicateMemberMessage(hello: Hello): string {
 
 export function rolledBackMessage(hello: Hello, step: number, floor: number): string {
   return (
-    `the data directory of ${helloMember(hello)} is at step ${step} but was previously at step ${floor}: it is an outdated ` +
+    `the data directory of ${identityMember(hello)} is at step ${step} but was previously at step ${floor}: it is an outdated ` +
     `copy, or it has lost writes. Start ${hello.name} with its latest directory: ${serverCommand(hello.name)}. If ` +
     `that is lost, replace the member using a new directory: ${joinCommands(hello.name, "replace")}`
   );
@@ -152,22 +152,6 @@ function serverCommand(name: string): string {
   return `holdfast server --config FILE --id ${name} --data DIR`;
 }
 
-const rejectionCodes: ReadonlySet<string> = new Set<HandshakeRejectionCode>([
-  "protocol",
-  "wrong-name",
-  "wrong-target",
-  "wrong-cluster",
-  "wrong-founders",
-  "reinitialised",
-  "not-a-member",
-  "duplicate-member",
-  "rolled-back",
-  "removed",
-  "other-incarnation",
-  "outgrown",
-  "certificate",
-  "tls-required",
-]);
 const messageLengthMax = 2000;
 
 export function encodeRejection(rejection: TransportRejection): Uint8Array {
@@ -184,6 +168,6 @@ export function decodeRejection(bytes: Uint8Array): TransportRejection {
   const code = fields.text("code", bytes.length);
   const message = fields.text("text", bytes.length);
   fields.endAll();
-  const known = rejectionCodes.has(code) ? (code as HandshakeRejectionCode) : "protocol";
+  const known = rejectionCodes.find((each) => each === code) ?? "protocol";
   return createRejection(known, message.slice(0, messageLengthMax).replace(/\p{Cc}/gu, " "));
 }

@@ -11,14 +11,13 @@
 
 import { connect, createServer, type Server, type Socket } from "node:net";
 import { assert, present } from "../../base/assert.ts";
-import { formatAddress } from "../../base/host-port.ts";
+import { formatAddress, type HostPort } from "../../base/host-port.ts";
 import { type Identity, identityMember, isMember, memberName, rosterMembers } from "../../base/identity.ts";
 import type { LogLevel } from "../../base/logger.ts";
 import { compareStrings } from "../../base/order.ts";
 import type { PeerMessage } from "../../core/codec/message.ts";
 import type { MemberId } from "../../core/raft/types.ts";
 import { peekFirstBytes, tlsHandshake } from "../sniff-protocol.ts";
-import { type PeerAddress } from "./address.ts";
 import { PeerAdmission } from "./admission.ts";
 import { Bootstrap, type BootstrapHost } from "./bootstrap.ts";
 import { bootstrapDigest, type ClusterEnrollment } from "./bootstrap-decision.ts";
@@ -32,14 +31,7 @@ import type {
   TransportMembers,
   TransportRejection,
 } from "./contract.ts";
-import {
-  type Hello,
-  helloMember,
-  type KnownMembers,
-  protocolMax,
-  protocolMin,
-  protocolMinor,
-} from "./hello.ts";
+import { type Hello, type KnownMembers, protocolMax, protocolMin, protocolMinor } from "./hello.ts";
 import {
   defaultLimits,
   defaultTiming,
@@ -162,11 +154,7 @@ class SocketTransport implements TcpTransport, ConnectionOwner, PeerOwner, Boots
     this.#events = options.events;
     this.#server = server;
     this.#identity = options.identity;
-    this.#digest = bootstrapDigest({
-      ...options,
-      clusterKey: options.clusterKey,
-      seed: options.identity.seed,
-    });
+    this.#digest = bootstrapDigest({ ...options, seed: options.identity.seed });
     const { tls } = options;
     if (tls !== undefined) {
       const secure = new SecureLayer(
@@ -285,7 +273,7 @@ class SocketTransport implements TcpTransport, ConnectionOwner, PeerOwner, Boots
     const found = new Map<string, Joiner>();
     for (const { hello } of this.#connections()) {
       if (hello?.state !== "joining") continue;
-      found.set(helloMember(hello), { member: helloMember(hello), peer: hello.peer, http: hello.http });
+      found.set(identityMember(hello), { member: identityMember(hello), peer: hello.peer, http: hello.http });
     }
     return [...found.values()].sort((a, b) => compareStrings(a.member, b.member));
   }
@@ -399,7 +387,7 @@ class SocketTransport implements TcpTransport, ConnectionOwner, PeerOwner, Boots
     return this.#options.tls?.isPlainAllowed() ?? true;
   }
 
-  connect({ host, port }: PeerAddress): Socket {
+  connect({ host, port }: HostPort): Socket {
     return connect({ host, port, noDelay: true });
   }
 
@@ -463,7 +451,7 @@ class SocketTransport implements TcpTransport, ConnectionOwner, PeerOwner, Boots
     if (hello !== undefined) this.#admission.remember(hello, step);
   }
 
-  #ownAddress(): PeerAddress {
+  #ownAddress(): HostPort {
     return present(
       this.#options.members.find(({ id }) => id === this.#options.name),
       "the node is among the members",
@@ -488,10 +476,7 @@ class SocketTransport implements TcpTransport, ConnectionOwner, PeerOwner, Boots
       known: this.#known(),
       version: this.#options.versions.current(),
     });
-    const connections = () =>
-      this.#connections().filter(
-        (connection) => connection.hello !== undefined && connection.member === helloMember(hello),
-      );
+    const connections = () => this.#connections();
     this.#admission.decide({ hello, self, connections }, done);
   }
 
@@ -524,7 +509,7 @@ class SocketTransport implements TcpTransport, ConnectionOwner, PeerOwner, Boots
    * advertised address.
    */
   #inboundPeer(hello: Hello): Peer {
-    const member = helloMember(hello);
+    const member = identityMember(hello);
     const known =
       this.#peers.get(member) ?? (isMember(this.#identity) ? undefined : this.#peers.get(hello.name));
     if (known !== undefined) return known;

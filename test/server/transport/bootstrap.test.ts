@@ -24,7 +24,7 @@ import {
 
 const three = ["n1", "n2", "n3"];
 const members: MemberAddress[] = three.map((id, i) => ({ id, host: "10.0.0.1", port: 7410 + i }));
-const digest = bootstrapDigest({ clusterName: "test", clusterKey: undefined, members });
+const digest = bootstrapDigest({ clusterName: "test", members });
 
 const helloOf = (identity: Identity, more: Partial<Hello> = {}): Hello =>
   helloFrom(identity, { digest, ...more });
@@ -154,14 +154,11 @@ describe("bootstrap after disk loss", () => {
 
 describe("the bootstrap digest", () => {
   it("ignores member order but changes if any other input changes", () => {
-    const of = (more: object): string =>
-      bootstrapDigest({ clusterName: "test", clusterKey: undefined, members, ...more });
+    const of = (more: object): string => bootstrapDigest({ clusterName: "test", members, ...more });
     const moved = members.map((member, i) => (i === 0 ? { ...member, port: 9999 } : member));
     const all = [
       of({}),
       of({ clusterName: "other" }),
-      of({ clusterKey: "key" }),
-      of({ clusterKey: "" }),
       of({ members: moved }),
       of({ members: members.slice(1) }),
     ];

@@ -84,7 +84,7 @@ const frame = (kind: number, body: Uint8Array): Uint8Array => encodeFrame([Uint8
 
 /** A valid HELLO from n3, as sent by an attacker who knows the cluster. */
 const helloOfN3 = (): Uint8Array => {
-  const digest = bootstrapDigest({ clusterName: "test", clusterKey: undefined, members });
+  const digest = bootstrapDigest({ clusterName: "test", members });
   return frame(1, encodeHello(helloOf(bootstrappedIdentity("n3", three), { digest })));
 };
 

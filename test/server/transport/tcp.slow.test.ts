@@ -869,7 +869,7 @@ function helloAs(
     name,
     members.map(({ id }) => id),
   );
-  const digest = bootstrapDigest({ clusterName: "test", clusterKey: undefined, members });
+  const digest = bootstrapDigest({ clusterName: "test", members });
   const hello = helloOf(identity, { digest, bootId: "puppet", target, ...more });
   return encodeFrame([Uint8Array.of(1), encodeHello(hello)]);
 }
