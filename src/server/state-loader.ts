@@ -23,7 +23,7 @@ import {
   type NewDirectory,
   openDataDirectory,
 } from "./storage/data-directory.ts";
-import { DataDirectoryError } from "./storage/failure.ts";
+import { DamageError } from "./storage/failure.ts";
 import { openSnapshotFiles } from "./storage/snapshot-files.ts";
 import type { ClusterEnrollment } from "./transport/bootstrap-decision.ts";
 
@@ -106,10 +106,7 @@ export class StateLoader {
     if (load.kind === "newer-version") return failed(newerVersionFailure(path, load.error));
     if (load.kind === "failed") return failed(diskFailure(load.error));
     if (load.kind === "damaged" && load.isMoreHeld) return this.#loadAll(load.why);
-    if (load.kind === "damaged") {
-      const what = `${path} is damaged: ${load.why}`;
-      return failed(directoryFailure(path, new DataDirectoryError({ code: "damaged", path, what })));
-    }
+    if (load.kind === "damaged") return failed(directoryFailure(path, new DamageError(load.why)));
     for (const text of load.start.damaged) this.#log("warn", "snapshot-damaged", { text });
     return { kind: "opened", directory, clusterId, files, maker, start: load.start };
   }

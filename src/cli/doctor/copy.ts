@@ -6,24 +6,14 @@
  * lock applies to the file itself, regardless of the path used to open it. Opening the real store would
  * modify it: LevelDB renames its own log (`LOG`) before trying to take the lock.
  */
-import {
-  constants,
-  cpSync,
-  existsSync,
-  mkdirSync,
-  mkdtempSync,
-  rmSync,
-  statSync,
-  symlinkSync,
-} from "node:fs";
+import { constants, cpSync, existsSync, mkdirSync, mkdtempSync, rmSync, symlinkSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { removeOnExit } from "../../server/snapshots/backup-file.ts";
 import { anchorFileName } from "../../server/storage/anchor.ts";
 import { storeDirectoryName } from "../../server/storage/data-directory.ts";
 import {
-  type DataDirectoryError,
-  failure,
+  DataDirectoryError,
   formatStorageError,
   isEnvironmentError,
   isLocked,
@@ -88,7 +78,7 @@ function createFolder(): string {
     return mkdtempSync(join(tmpdir(), "holdfast-doctor-"));
   } catch (error) {
     const what = `cannot create a temporary directory in ${tmpdir()} (TMPDIR): ${formatStorageError(error)}`;
-    throw failure("unusable", tmpdir(), what, error);
+    throw new DataDirectoryError("unusable", what, error);
   }
 }
 
@@ -104,13 +94,14 @@ export async function checkNotHeld(path: string, tempDir: TempDirectory): Promis
     const db = await openDatabase(probe, false);
     await db.close();
   } catch (error) {
-    if (isLocked(error)) throw failure("in-use", path, `${path} is in use by another process`, error);
+    if (isLocked(error))
+      throw new DataDirectoryError("in-use", `${path} is in use by another process`, error);
     // Ignore two kinds of error, because both mean that the lock was free. If the file system is read-only,
     // no process can hold the lock. If the error did not come from the environment, LevelDB took the lock and
     // then failed because the probe directory is empty.
     const text = formatStorageError(error).replaceAll(probe, join(path, storeDirectoryName));
     if (isEnvironmentError(error) && !text.includes("Read-only file system"))
-      throw failure("unusable", path, `cannot use ${path}: ${text}`, error);
+      throw new DataDirectoryError("unusable", `cannot use ${path}: ${text}`, error);
   }
 }
 
@@ -153,9 +144,5 @@ export function isOutOfSpace(text: string): boolean {
 
 export function outOfSpaceError(text: string): DataDirectoryError {
   const what = `not enough space for a copy of the store in ${tmpdir()} (TMPDIR): ${text}`;
-  return failure("unusable", tmpdir(), what);
-}
-
-export function isDirectory(path: string): boolean {
-  return statSync(path).isDirectory();
+  return new DataDirectoryError("unusable", what);
 }

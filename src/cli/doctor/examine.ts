@@ -4,7 +4,7 @@
  * explains the verdict.
  */
 import { type ChildProcessWithoutNullStreams, spawn } from "node:child_process";
-import { accessSync, constants, existsSync, readFileSync } from "node:fs";
+import { accessSync, constants, existsSync, readFileSync, statSync } from "node:fs";
 import type { Socket } from "node:net";
 import { join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -19,13 +19,17 @@ import {
   snapshotsDirectoryName,
   storeDirectoryName,
 } from "../../server/storage/data-directory.ts";
-import { asDirectoryError, DamageError, failure, formatStorageError } from "../../server/storage/failure.ts";
+import {
+  asDirectoryError,
+  DamageError,
+  DataDirectoryError,
+  formatStorageError,
+} from "../../server/storage/failure.ts";
 import { readIdentity } from "../../server/storage/identity.ts";
 import {
   checkNotHeld,
   copyDirectory,
   type DirectoryCopy,
-  isDirectory,
   isOutOfSpace,
   outOfSpaceError,
   type TempDirectory,
@@ -65,7 +69,7 @@ export interface Examination {
 export async function examineDirectory(dataPath: string, tempDir: TempDirectory): Promise<Examination> {
   const path = resolve(dataPath);
   try {
-    if (!isDirectory(path)) throw failure("unusable", path, `${path} is not a directory`);
+    if (!statSync(path).isDirectory()) throw new DataDirectoryError("unusable", `${path} is not a directory`);
     await checkNotHeld(path, tempDir);
     const copy = copyDirectory(path, tempDir);
     const examination = await examineCopy(path, copy);
@@ -92,7 +96,7 @@ async function examineCopy(path: string, copy: DirectoryCopy): Promise<Examinati
     indexes,
   });
   const { verdict } = tried;
-  if (verdict.kind === "missing") throw failure("missing", path, verdict.text.split("\n")[0] ?? "");
+  if (verdict.kind === "missing") throw new DataDirectoryError("missing", verdict.text.split("\n")[0] ?? "");
   const startupBlock = startupBlockOf(path);
   const report: DoctorReport = {
     path,

@@ -11,8 +11,9 @@
  *    REFUSED         the damage that a startup detected; blocks every later startup
  */
 import { randomBytes } from "node:crypto";
-import { existsSync, readdirSync, readFileSync, rmSync, statSync } from "node:fs";
+import { existsSync, readdirSync, rmSync, statSync } from "node:fs";
 import { join, resolve } from "node:path";
+import { promisify } from "node:util";
 import { assert } from "../../base/assert.ts";
 import { type Identity, identityMember, isMember, type Roster } from "../../base/identity.ts";
 import { chainStart, emptyBoundary } from "../../core/raft/chain.ts";
@@ -25,14 +26,20 @@ import {
   asDirectoryError,
   DamageError,
   DataDirectoryError,
-  failure,
   formatStorageError,
   isEnvironmentError,
   isLocked,
   LossError,
   rereadOnDamage,
 } from "./failure.ts";
-import { ensureDirectory, replaceFile, restrict, syncDirectory, writeVerified } from "./files.ts";
+import {
+  ensureDirectory,
+  readIfExists,
+  replaceFile,
+  restrict,
+  syncDirectory,
+  writeVerified,
+} from "./files.ts";
 import { identityFileName, readIdentity, writeIdentity } from "./identity.ts";
 import { checkLevelLogs, type TornFiles } from "./level-log.ts";
 import { createLevelStorage } from "./level-storage.ts";
@@ -153,7 +160,7 @@ export function initDataDirectory(options: {
     const found = dataNamesIn(path);
     if (found.length > 0) {
       const what = `${path} is not empty: it contains ${found.slice(0, 3).join(", ")}${found.length > 3 ? ", …" : ""}`;
-      throw new DataDirectoryError({ code: "not-empty", path, what });
+      throw new DataDirectoryError("not-empty", what);
     }
     restrict(path, 0o700);
     if (backup !== undefined) writeVerified(join(path, backupFileName), backup.content);
@@ -161,7 +168,7 @@ export function initDataDirectory(options: {
   } catch (error) {
     if (error instanceof DataDirectoryError) throw error;
     const what = `cannot create the data directory ${path}: ${formatStorageError(error)}`;
-    throw new DataDirectoryError({ code: "unusable", path, what }, error);
+    throw new DataDirectoryError("unusable", what, error);
   }
   return identity;
 }
@@ -183,7 +190,7 @@ export async function openDataDirectory(
     const identity = identify(path, options.expect);
     if (identity.state === "removed") {
       const what = `${path} belongs to ${identityMember(identity)}, which has been removed from its cluster`;
-      throw failure("removed", path, what);
+      throw new DataDirectoryError("removed", what);
     }
     return isMember(identity) ? await openFounded(path, identity, options) : await openNew(path, identity);
   } catch (error) {
@@ -199,14 +206,17 @@ function identify(path: string, expect: { readonly clusterName: string; readonly
     if (names.includes(storeDirectoryName) || names.includes(anchorFileName)) {
       throw new DamageError(`${identityFileName} is missing`);
     }
-    throw failure("missing", path, `${path} is not a data directory: it has no ${identityFileName}`);
+    throw new DataDirectoryError("missing", `${path} is not a data directory: it has no ${identityFileName}`);
   }
   if (identity.clusterName !== expect.clusterName) {
     const what = `${path} belongs to cluster ${identity.clusterName}, not ${expect.clusterName}`;
-    throw failure("wrong-cluster", path, what);
+    throw new DataDirectoryError("wrong-cluster", what);
   }
   if (identity.name !== expect.name) {
-    throw failure("wrong-node", path, `${path} belongs to node ${identity.name}, not ${expect.name}`);
+    throw new DataDirectoryError(
+      "wrong-node",
+      `${path} belongs to node ${identity.name}, not ${expect.name}`,
+    );
   }
   return identity;
 }
@@ -216,18 +226,12 @@ function identify(path: string, expect: { readonly clusterName: string; readonly
  * next startup would succeed, because LevelDB erases the evidence of corruption on opening a database.
  */
 export function checkNotRejected(path: string): void {
-  if (!statSync(path).isDirectory()) throw failure("unusable", path, `${path} is not a directory`);
-  let text: string;
-  try {
-    text = readFileSync(join(path, rejectionFileName), "utf8");
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === "ENOENT") return;
-    throw error;
-  }
+  if (!statSync(path).isDirectory()) throw new DataDirectoryError("unusable", `${path} is not a directory`);
+  const text = readIfExists(join(path, rejectionFileName))?.toString();
+  if (text === undefined) return;
   const code = text.startsWith("lost") ? "lost" : "damaged";
-  throw failure(
+  throw new DataDirectoryError(
     code,
-    path,
     `${path} failed validation during an earlier startup (${join(path, rejectionFileName)}): ${text.trim()}`,
   );
 }
@@ -236,9 +240,8 @@ async function openNew(path: string, identity: Identity): Promise<NewDirectory> 
   const db = await openUnboundStore(join(path, storeDirectoryName));
   if (readIdentity(path)?.state !== identity.state) {
     await db.close();
-    throw failure(
+    throw new DataDirectoryError(
       "in-use",
-      path,
       `${path} was assigned to a cluster by another process while this node was starting`,
     );
   }
@@ -327,8 +330,6 @@ async function bind(
   const storage = createLevelStorage({
     db,
     anchor,
-    clusterId,
-    memberId: member,
     head,
     content: { start: logStart, boundary: start ?? emptyBoundary, entries: [], unread: undefined, stale: [] },
   });
@@ -374,9 +375,8 @@ async function openFounded(
     const content = await rereadOnDamage(() => readStore(store, options));
     const head = checkConsistency(identity, anchor, content);
     checkInfoLog();
-    await rewriteAnchor(anchor, head);
-    const { clusterId, memberId: member } = anchor.state;
-    const storage = createLevelStorage({ db, anchor, clusterId, memberId: member, head, content });
+    await promisify(renewAnchor)(anchor, head);
+    const storage = createLevelStorage({ db, anchor, head, content });
     return founded(path, identity, storage);
   } catch (error) {
     anchor?.close();
@@ -386,15 +386,6 @@ async function openFounded(
     if (rejection.code === "damaged" || rejection.code === "lost") recordRejection(path, rejection);
     throw rejection;
   }
-}
-
-function rewriteAnchor(anchor: AnchorFile, head: StoreHead): Promise<void> {
-  return new Promise((fulfil, reject) => {
-    renewAnchor(anchor, head, (error) => {
-      if (error === undefined) fulfil();
-      else reject(error);
-    });
-  });
 }
 
 /**

@@ -17,14 +17,7 @@ import { assert, assertInteger } from "../../base/assert.ts";
 import { asError, errorMessageOf } from "../../base/error-message.ts";
 import { decodeEntry, encodeEntry, entryBytes } from "../../core/codec/entry.ts";
 import { chainOf, emptyBoundary, isSamePrefix } from "../../core/raft/chain.ts";
-import type {
-  Entry,
-  HardState,
-  LogBoundary,
-  LogIndex,
-  MemberId,
-  SnapshotStep,
-} from "../../core/raft/types.ts";
+import type { Entry, HardState, LogBoundary, LogIndex, SnapshotStep } from "../../core/raft/types.ts";
 import type { AnchorFile } from "./anchor-slots.ts";
 import type { DurableStep, EntriesDone, RaftStorage, StoredState } from "./contract.ts";
 import { DamageError } from "./failure.ts";
@@ -85,8 +78,6 @@ export interface StepParts {
   readonly store: StepStore;
   readonly anchor: AnchorFile;
   readonly timers: StepTimers;
-  readonly clusterId: string;
-  readonly memberId: MemberId;
   readonly head: StoreHead;
   readonly content: Pick<StoreContent, "start" | "boundary" | "entries" | "streamed" | "unread" | "stale">;
 }
@@ -363,7 +354,7 @@ class StepStorage implements RaftStorage {
   #pushAnchor(): void {
     this.#anchorTimer?.();
     this.#anchorTimer = undefined;
-    const { anchor, clusterId, memberId } = this.#parts;
+    const { anchor } = this.#parts;
     const { step, hardState } = this.#head;
     if (anchor.state.step === step) {
       this.#anchored(undefined);
@@ -371,7 +362,7 @@ class StepStorage implements RaftStorage {
     }
     this.#anchorWriting = true;
     const { currentTerm: term, votedFor: vote } = hardState;
-    anchor.write({ clusterId, memberId, term, vote, step }, (error) => {
+    anchor.write({ ...anchor.state, term, vote, step }, (error) => {
       this.#anchorWriting = false;
       if (error !== undefined) this.#fail(error);
       this.#anchored(error);

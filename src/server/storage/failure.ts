@@ -36,16 +36,12 @@ export class DataDirectoryError extends Error {
   override readonly name = "DataDirectoryError";
   readonly code: DataDirectoryCode;
   readonly exitCode: 70 | 72 | 73 | 78;
-  readonly path: string;
 
-  constructor(
-    failure: { readonly code: DataDirectoryCode; readonly path: string; readonly what: string },
-    cause?: unknown,
-  ) {
-    super(`${failure.what}\n${remedyFor(failure.code)}`, cause === undefined ? undefined : { cause });
-    this.code = failure.code;
-    this.exitCode = exitCodeOf(failure.code);
-    this.path = failure.path;
+  /** `what` describes what happened. */
+  constructor(code: DataDirectoryCode, what: string, cause?: unknown) {
+    super(`${what}\n${remedyFor(code)}`, cause === undefined ? undefined : { cause });
+    this.code = code;
+    this.exitCode = exitCodeOf(code);
   }
 }
 
@@ -86,25 +82,24 @@ export function asDirectoryError(path: string, error: unknown): DataDirectoryErr
   if (error instanceof DataDirectoryError) return error;
   if (error instanceof InvariantError) throw error;
   if (error instanceof LossError)
-    return failure("lost", path, `${path} has lost data: ${error.message}`, error);
+    return new DataDirectoryError("lost", `${path} has lost data: ${error.message}`, error);
   if (error instanceof NewerFormatError) {
-    return failure(
+    return new DataDirectoryError(
       "newer-format",
-      path,
       `${path} requires a newer version of Holdfast: ${error.message}`,
       error,
     );
   }
   if (error instanceof DamageError || error instanceof DecodeError) {
-    return failure("damaged", path, `${path} is damaged: ${error.message}`, error);
+    return new DataDirectoryError("damaged", `${path} is damaged: ${error.message}`, error);
   }
-  if (isLocked(error)) return failure("in-use", path, `${path} is in use by another process`, error);
+  if (isLocked(error)) return new DataDirectoryError("in-use", `${path} is in use by another process`, error);
   if ((error as NodeJS.ErrnoException | undefined)?.code === "ENOENT") {
-    return failure("missing", path, `data directory ${path} does not exist`, error);
+    return new DataDirectoryError("missing", `data directory ${path} does not exist`, error);
   }
   if (isEnvironmentError(error))
-    return failure("unusable", path, `cannot use ${path}: ${formatStorageError(error)}`, error);
-  return failure("damaged", path, `${path} is damaged: ${formatStorageError(error)}`, error);
+    return new DataDirectoryError("unusable", `cannot use ${path}: ${formatStorageError(error)}`, error);
+  return new DataDirectoryError("damaged", `${path} is damaged: ${formatStorageError(error)}`, error);
 }
 
 /**
@@ -118,16 +113,6 @@ export async function rereadOnDamage<T>(read: () => Promise<T>): Promise<T> {
     if (error instanceof DamageError || error instanceof DecodeError) return read();
     throw error;
   }
-}
-
-/** Creates a DataDirectoryError for `path`. `what` describes what happened. */
-export function failure(
-  code: DataDirectoryCode,
-  path: string,
-  what: string,
-  cause?: unknown,
-): DataDirectoryError {
-  return new DataDirectoryError({ code, path, what }, cause);
 }
 
 /**

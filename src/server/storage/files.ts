@@ -131,3 +131,12 @@ function writeWhole(path: string, bytes: Uint8Array, mode: number): void {
     closeSync(file);
   }
 }
+
+export function readIfExists(path: string): Buffer | undefined {
+  try {
+    return readFileSync(path);
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === "ENOENT") return undefined;
+    throw error;
+  }
+}

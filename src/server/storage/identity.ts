@@ -8,7 +8,6 @@
  * digits, of all text before the comma that precedes the property. Every future format must keep this rule,
  * so the format number is trusted only if the CRC matches.
  */
-import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { assert } from "../../base/assert.ts";
 import { crc32 } from "../../base/hash.ts";
@@ -16,7 +15,7 @@ import type { Identity, IdentityState, Roster } from "../../base/identity.ts";
 import { compareStrings } from "../../base/order.ts";
 import { NewerFormatError } from "../../core/codec/entry.ts";
 import { DamageError } from "./failure.ts";
-import { replaceFile } from "./files.ts";
+import { readIfExists, replaceFile } from "./files.ts";
 
 export const identityFileName = "identity.json";
 const identityFormat = 2;
@@ -38,14 +37,8 @@ function formatOf({ state, seed }: Pick<Identity, "state" | "seed">): 1 | 2 {
  * NewerFormatError or an I/O error.
  */
 export function readIdentity(directory: string): Identity | undefined {
-  let bytes: Uint8Array;
-  try {
-    bytes = readFileSync(join(directory, identityFileName));
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === "ENOENT") return undefined;
-    throw error;
-  }
-  return decodeIdentity(bytes);
+  const bytes = readIfExists(join(directory, identityFileName));
+  return bytes && decodeIdentity(bytes);
 }
 
 /** Writes the identity atomically and durably. Throws on an I/O error. */

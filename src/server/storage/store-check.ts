@@ -2,12 +2,13 @@
  * Opens the database and reads it before the first write. LevelDB opens without `paranoid_checks` and returns
  * corrupt bytes without an error, so `store-reader.ts` verifies every record. Never writes.
  */
-import { readFileSync, statSync } from "node:fs";
+import { statSync } from "node:fs";
 import { join } from "node:path";
 import { Level } from "level";
 import type { LogIndex } from "../../core/raft/types.ts";
 import type { CompactedRanges } from "./compaction.ts";
-import { failure, isEnvironmentError, isLocked } from "./failure.ts";
+import { DataDirectoryError, isEnvironmentError, isLocked } from "./failure.ts";
+import { readIfExists } from "./files.ts";
 import type { TornFiles } from "./level-log.ts";
 import { decodeKey, entryKey } from "./records.ts";
 import {
@@ -88,20 +89,11 @@ function infoLogOf(path: string, before: bigint | undefined): string {
   for (const name of ["LOG", "LOG.old"]) {
     const file = join(path, name);
     const at = statSync(file, { bigint: true, throwIfNoEntry: false })?.ino;
-    const text = at === undefined || at === before ? "" : readIfExists(file);
-    if (text !== "") return text;
+    const text = at === undefined || at === before ? "" : readIfExists(file)?.toString("latin1");
+    if (text) return text;
   }
   const what = `LevelDB's info log is missing after opening ${path}: another process is also trying to open the database, or the disk is full`;
-  throw failure("unusable", path, what);
-}
-
-function readIfExists(file: string): string {
-  try {
-    return readFileSync(file, "latin1");
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === "ENOENT") return "";
-    throw error;
-  }
+  throw new DataDirectoryError("unusable", what);
 }
 
 /** The number of entries per read. The next read runs while the current batch is verified. */

@@ -27,7 +27,7 @@ async function outcome(path) {
     if (load.kind === "loaded") return { kind: "sound", exitCode: 0, warnings: load.start.damaged };
     // Same message as in src/server/state-loader.ts.
     const what = `${path} is damaged: ${load.kind === "damaged" ? load.why : load.error.message}`;
-    throw new DataDirectoryError({ code: "damaged", path, what });
+    throw new DataDirectoryError("damaged", what);
   } catch (error) {
     return { kind: error.code, exitCode: error.exitCode, text: error.message };
   }

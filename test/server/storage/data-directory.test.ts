@@ -69,7 +69,6 @@ async function expectRejection(
   if (!(error instanceof DataDirectoryError)) return;
   expect({ code: error.code, exitCode: error.exitCode }).toEqual({ code, exitCode: options.exitCode });
   expect(error.message).toContain(path);
-  expect(error.path).toBe(path);
   if (options.text !== undefined) expect(error.message).toMatch(options.text);
 }
 

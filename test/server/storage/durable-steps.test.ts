@@ -36,8 +36,6 @@ function start() {
     store,
     anchor,
     timers: { after, defer: (run) => void setImmediate(run) },
-    clusterId: "c",
-    memberId: "n1@a",
     head: { hardState: hardState(0), lastIndex: 0, lastTerm: 0, lastChain: emptyBoundary.chain, step: 0 },
     content: { start: undefined, boundary: emptyBoundary, entries: [], unread: undefined, stale: [] },
   });

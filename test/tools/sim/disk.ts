@@ -397,13 +397,10 @@ export class SimDisk {
       const head = checkConsistency(this.#o.identity, anchor, content);
       renewAnchor(anchor, head, (error) => {
         if (error !== undefined) return;
-        const { identity, memberId } = this.#o;
         const storage = createStepStorage({
           store: this.#store(boot, run),
           anchor,
           timers: this.#timers(boot, run),
-          clusterId: identity.clusterId ?? "",
-          memberId,
           head,
           content,
         });
