@@ -43,23 +43,15 @@ export function crc32(bytes: Uint8Array, start = 0, end = bytes.length, previous
   return (crc ^ 0xffffffff) >>> 0;
 }
 
+export function createHasher(seed = 0): Hasher {
+  return new Hasher(seed);
+}
+
 /**
  * An incremental 53-bit hash: two multiplicative 32-bit lanes, mixed at the end. Limiting the result to 53
  * bits keeps it a safe integer, which every codec can represent exactly.
  */
-export interface Hasher {
-  uint(value: number): Hasher;
-  bytes(value: Uint8Array): Hasher;
-  text(value: string): Hasher;
-  /** Returns the hash, in the range 0 to 2^53 − 1. */
-  digest(): number;
-}
-
-export function createHasher(seed = 0): Hasher {
-  return new LaneHasher(seed);
-}
-
-class LaneHasher implements Hasher {
+export class Hasher {
   #high: number;
   #low: number;
 
@@ -116,6 +108,7 @@ class LaneHasher implements Hasher {
     return this;
   }
 
+  /** Returns the hash, in the range 0 to 2^53 − 1. */
   digest(): number {
     let high = this.#high;
     let low = this.#low;

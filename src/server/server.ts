@@ -44,7 +44,7 @@ import { appliedChangesOf } from "./history/records.ts";
 import { LazyIssuers } from "./identity/lazy-issuers.ts";
 import { checkNotLoopback } from "./loopback-check.ts";
 import { type MemoryBudgets, memoryBudgetsOf } from "./memory-budgets.ts";
-import type { createMetrics, Gauges, Metrics } from "./metrics/metrics.ts";
+import type { Gauges, Metrics } from "./metrics/metrics.ts";
 import { createNode } from "./node/driver.ts";
 import type { NodeDriver, NodeHost } from "./node/host.ts";
 import { logMemory, memoryReportOf, warnOfSmallBudget } from "./node/memory-report.ts";
@@ -104,7 +104,7 @@ const certificateReloadMs = 10_000;
 interface FrontendModules {
   readonly RedisServer: typeof RedisServer;
   readonly createHttpServer: typeof createHttpServer;
-  readonly createMetrics: typeof createMetrics;
+  readonly Metrics: typeof Metrics;
 }
 
 async function loadFrontendModules(): Promise<FrontendModules> {
@@ -219,7 +219,7 @@ class RunningServer implements Server {
       for (const { member } of this.#transport?.peers() ?? [])
         if (member !== undefined && member === (to ?? member)) this.#transport?.send(member, message);
     });
-    this.#metrics = modules.createMetrics({ version: options.version, readGauges: () => this.#readGauges() });
+    this.#metrics = new modules.Metrics({ version: options.version, readGauges: () => this.#readGauges() });
     certificates?.follow((loaded) => this.#metrics.recordCertificates(loaded));
   }
 
@@ -514,7 +514,7 @@ class RunningServer implements Server {
       },
       installed: () => {
         const { state } = present(this.#driver, "the driver").staleView();
-        this.#metrics.recordInstalled(countSessions(state));
+        this.#metrics.applied.recordInstalled(countSessions(state));
         journal?.recordSnapshot(state);
       },
       guard: (input) => this.#guard(input),

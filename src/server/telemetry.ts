@@ -82,7 +82,7 @@ export class Telemetry {
 
   readonly recordApplied: NonNullable<NodeHost["applied"]> = (entry, outcome, changes, state) => {
     const driver = this.#options.driver();
-    this.#options.metrics.recordApplied(entry, outcome, changes, state);
+    this.#options.metrics.applied.recordApplied(entry, outcome, changes, state);
     // Only the leader logs the effects of entries, and only for its own term. This avoids duplicates, because
     // all members apply the same entries.
     if (entry.term === driver?.term && driver.notLeading() === undefined)

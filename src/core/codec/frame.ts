@@ -22,17 +22,6 @@ export const handshakePayloadBytesMax = 16 * 1024;
 /** A CRC-32 (IEEE) function. Callers can inject a faster implementation than the one in `base/hash.ts`. */
 export type Checksum = (bytes: Uint8Array) => number;
 
-export interface FrameDecoder {
-  /**
-   * Consumes the next chunk of the stream and returns the completed payloads, in order. Each payload is a
-   * copy that is never modified afterwards. Throws DecodeError if the stream is malformed. The decoder is
-   * then unusable, because it cannot find the next frame boundary.
-   */
-  push(chunk: Uint8Array): Uint8Array[];
-  /** Sets the payload size limit, starting with the next frame header. */
-  allow(payloadBytesMax: number): void;
-}
-
 /** Encodes a frame whose payload is the concatenation of `parts`. The payload must not be empty. */
 export function encodeFrame(parts: readonly Uint8Array[], checksum: Checksum = crc32): Uint8Array {
   let payloadBytes = 0;
@@ -49,11 +38,7 @@ export function encodeFrame(parts: readonly Uint8Array[], checksum: Checksum = c
   return frame;
 }
 
-export function createFrameDecoder(payloadBytesMax: number, checksum: Checksum = crc32): FrameDecoder {
-  return new StreamDecoder(payloadBytesMax, checksum);
-}
-
-class StreamDecoder implements FrameDecoder {
+export class FrameDecoder {
   readonly #checksum: Checksum;
   readonly #header = new Uint8Array(frameHeaderBytes);
   readonly #headerView = new DataView(this.#header.buffer);
@@ -67,15 +52,21 @@ class StreamDecoder implements FrameDecoder {
   #payloadBytesMax: number;
   #failure: string | undefined;
 
-  constructor(payloadBytesMax: number, checksum: Checksum) {
+  constructor(payloadBytesMax: number, checksum: Checksum = crc32) {
     this.#payloadBytesMax = payloadBytesMax;
     this.#checksum = checksum;
   }
 
+  /** Sets the payload size limit, starting with the next frame header. */
   allow(payloadBytesMax: number): void {
     this.#payloadBytesMax = payloadBytesMax;
   }
 
+  /**
+   * Consumes the next chunk of the stream and returns the completed payloads, in order. Each payload is a
+   * copy that is never modified afterwards. Throws DecodeError if the stream is malformed. The decoder is
+   * then unusable, because it cannot find the next frame boundary.
+   */
   push(chunk: Uint8Array): Uint8Array[] {
     if (this.#failure !== undefined) throw new DecodeError(this.#failure);
     const payloads: Uint8Array[] = [];

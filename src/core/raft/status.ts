@@ -17,12 +17,6 @@ export interface RaftStatus {
   readonly boundaryIndex: LogIndex;
   /** Last included index of the latest snapshot, or 0 if there is none. */
   readonly snapshotIndex: LogIndex;
-  /**
-   * Index of the no-op that started this member's latest term as leader, or 0 if none. Reads wait until it is
-   * committed.
-   */
-  readonly termStartIndex: LogIndex;
-  readonly isTransferring: boolean;
   /** The configuration in effect, whether or not it is committed. */
   readonly configuration: ConfigurationAt;
 }
@@ -45,7 +39,7 @@ export interface FollowerStatus {
 }
 
 export function statusOf(state: RaftState): RaftStatus {
-  const { role, currentTerm, votedFor, commitIndex, durableIndex, termStartIndex, log } = state;
+  const { role, currentTerm, votedFor, commitIndex, durableIndex, log } = state;
   return {
     role,
     currentTerm,
@@ -56,8 +50,6 @@ export function statusOf(state: RaftState): RaftStatus {
     durableIndex,
     boundaryIndex: log.boundary.index,
     snapshotIndex: state.snapshot?.index ?? 0,
-    termStartIndex,
-    isTransferring: state.leading?.transfer !== undefined,
     configuration: newestConfiguration(state),
   };
 }

@@ -14,8 +14,6 @@ import {
   jobStates,
   runningSinceOf,
 } from "../../core/locks/job-state.ts";
-import type { Outcome } from "../../core/locks/outcomes.ts";
-import type { ClaimChange, MachineState } from "../../core/locks/records.ts";
 import type { NodeCertificates } from "../certs/folder.ts";
 import type { IssuerStatus } from "../identity/contract.ts";
 import type { MemberStatus, NodeStatus } from "../node/contract.ts";
@@ -56,10 +54,6 @@ export interface MetricsOptions {
   readGauges(): Gauges | undefined | Promise<Gauges | undefined>;
 }
 
-export function createMetrics(options: MetricsOptions): Metrics {
-  return new Metrics(options);
-}
-
 /** Garbage collection kinds, keyed by the flags in `performance.constants`. */
 const gcKinds: Readonly<Record<number, string>> = { 1: "minor", 4: "major", 8: "incremental", 16: "weak" };
 type Role = Extract<NodeEvent, { kind: "role" }>["role"];
@@ -96,7 +90,7 @@ export class Metrics implements Timings {
   readonly #snapshotSeconds: Distribution;
   readonly #proposalSeconds: Distributions;
   readonly #readSeconds: Distributions;
-  readonly #applied: AppliedCounts;
+  readonly applied: AppliedCounts;
   /**
    * Response counts by route and status. They are copied to the counters at scrape time, so that requests do
    * not pay for label hashing.
@@ -120,7 +114,7 @@ export class Metrics implements Timings {
     this.#snapshotSeconds = this.#distribution("snapshot_seconds");
     this.#proposalSeconds = this.#distributions("raft_proposal_seconds", "applied");
     this.#readSeconds = this.#distributions("raft_read_seconds", "confirmed");
-    this.#applied = new AppliedCounts(
+    this.applied = new AppliedCounts(
       this.#distribution("claim_wait_seconds"),
       this.#distribution("claim_hold_seconds"),
     );
@@ -235,7 +229,7 @@ export class Metrics implements Timings {
   }
 
   #collectApplied(): void {
-    const { granted, holdsEnded, waitsEnded, sessionsEnded, sessionsOpened } = this.#applied;
+    const { granted, holdsEnded, waitsEnded, sessionsEnded, sessionsOpened } = this.applied;
     this.#setTotal("sessions_opened_total", sessionsOpened);
     for (const [reason, count] of sessionsEnded) this.#setTotal("sessions_ended_total", count, { reason });
     for (const [mode, count] of granted) this.#setTotal("claims_granted_total", count, { mode });
@@ -407,22 +401,7 @@ export class Metrics implements Timings {
    */
   recordStart(lastAtStartup: AppliedEntryId, sessions: number, snapshot: number): void {
     this.#set("snapshot_index", snapshot);
-    this.#applied.recordStart(lastAtStartup, sessions);
-  }
-
-  /** Counts one applied entry. `state` is the state immediately after it. */
-  recordApplied(
-    entry: AppliedEntryId,
-    outcome: Outcome,
-    changes: readonly ClaimChange[],
-    state: Readonly<MachineState>,
-  ): void {
-    this.#applied.recordApplied(entry, outcome, changes, state);
-  }
-
-  /** Records that a snapshot from another member replaced the state. `sessions` is the new session count. */
-  recordInstalled(sessions: number): void {
-    this.#applied.recordInstalled(sessions);
+    this.applied.recordStart(lastAtStartup, sessions);
   }
 
   /** Stops observing the process. Idempotent. */

@@ -267,7 +267,7 @@ function requestKey(sessionId: string, claimId: string): string {
  */
 export class UndeliveredGrants {
   readonly #claims = new Set<string>();
-  #deferredResponses: (() => void)[] = [];
+  readonly #deferredResponses: (() => void)[] = [];
   /**
    * Abandoned claims whose cancellation is postponed until the responses deferred by earlier cancellations
    * have been sent.
@@ -307,15 +307,11 @@ export class UndeliveredGrants {
 
   /** Removes and returns the deferred responses. */
   takeResponses(): readonly (() => void)[] {
-    const responses = this.#deferredResponses;
-    this.#deferredResponses = [];
-    return responses;
+    return this.#deferredResponses.splice(0);
   }
 
   takeAbandoned(): readonly string[] {
-    const abandoned = this.#abandonedLater;
-    this.#abandonedLater = [];
-    return abandoned;
+    return this.#abandonedLater.splice(0);
   }
 
   /**

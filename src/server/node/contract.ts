@@ -9,6 +9,7 @@ import type { KeepAliveItem, UnstampedCommand } from "../../core/locks/commands.
 import type { KeepAliveOutcome, Outcome } from "../../core/locks/outcomes.ts";
 import type { Claim, ReadableState } from "../../core/locks/records.ts";
 import type { ChangeRejection } from "../../core/raft/types.ts";
+import type { FileChunk } from "../storage/contract.ts";
 import type { Joiner } from "../transport/contract.ts";
 import type { Changes } from "./change-feed.ts";
 
@@ -257,7 +258,7 @@ export interface HoldfastNode {
     index: number,
     offset: number,
     bytesMax: number,
-    reply: (chunk: SnapshotChunk | undefined) => void,
+    reply: (chunk: FileChunk | undefined) => void,
   ): void;
 }
 
@@ -268,12 +269,6 @@ export interface HoldfastNode {
 export type SnapshotReply =
   | { readonly kind: "made"; readonly index: number; readonly bytes: number }
   | { readonly kind: "failed"; readonly why: string };
-
-export interface SnapshotChunk {
-  readonly bytes: Uint8Array;
-  /** Size of the whole file. */
-  readonly total: number;
-}
 
 export type ChangePhase = "at-rest" | "catching-up" | "joint";
 

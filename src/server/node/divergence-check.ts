@@ -83,15 +83,11 @@ export class DivergenceCheck {
     this.#span = undefined;
     if (index % wholeStateEntries === 0 && isWholeStateCompared(state)) span.text(stateHash(state));
     const tally: TallyMessage = { kind: "tally", index, hash: finishHash(span, state) };
-    this.#note(this.#self, tally);
+    this.recordReported(this.#self, tally);
     return tally;
   }
 
-  recordReported(from: MemberId, tally: TallyMessage): void {
-    this.#note(from, tally);
-  }
-
-  #note(member: MemberId, tally: TallyMessage): void {
+  recordReported(member: MemberId, tally: TallyMessage): void {
     const reported = this.#reported.get(member) ?? [];
     this.#reported.set(
       member,

@@ -36,6 +36,7 @@ import type {
   RaftOutput,
   WriteJob,
 } from "../../core/raft/types.ts";
+import type { FileChunk } from "../storage/contract.ts";
 import { ApplyQueue } from "./apply-queue.ts";
 import { Attachments } from "./attachments.ts";
 import { Changes } from "./change-feed.ts";
@@ -50,7 +51,6 @@ import type {
   ReadReply,
   Reply,
   SessionListener,
-  SnapshotChunk,
   SnapshotReply,
   View,
 } from "./contract.ts";
@@ -412,7 +412,7 @@ class Driver implements NodeDriver {
     index: LogIndex,
     offset: number,
     bytesMax: number,
-    reply: (chunk: SnapshotChunk | undefined) => void,
+    reply: (chunk: FileChunk | undefined) => void,
   ): void {
     this.#snapshots.recordSent(index);
     this.#options.snapshotFiles.read(index, offset, bytesMax, (error, chunk) => {

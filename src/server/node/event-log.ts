@@ -6,7 +6,7 @@
 
 import { memberName } from "../../base/identity.ts";
 import type { LogEventName } from "../../base/log-events.ts";
-import type { Logger, LogLevel } from "../../base/logger.ts";
+import type { Logger } from "../../base/logger.ts";
 import type { Outcome } from "../../core/locks/outcomes.ts";
 import type { Claim, ClaimChange, ClaimEndReason, Session } from "../../core/locks/records.ts";
 import type { NodeEvent } from "./host.ts";
@@ -64,13 +64,13 @@ export class EventLog {
       case "campaign":
         return this.#recordCampaign(event.term, event.reason);
       case "role":
-        return this.#log("info", kind, { ...fields, ...this.#recordLeader(event.leader) });
+        return this.#options.log("info", kind, { ...fields, ...this.#recordLeader(event.leader) });
       case "leader-lost":
       case "leader-silent":
-        return this.#log("info", kind, { ...fields, leader: memberName(event.leader) });
+        return this.#options.log("info", kind, { ...fields, leader: memberName(event.leader) });
       case "disagreement": {
         const { index, members, hasDiverged } = event;
-        return this.#log("warn", kind, { index, members, isAstray: hasDiverged });
+        return this.#options.log("warn", kind, { index, members, isAstray: hasDiverged });
       }
       // These events are warnings because they indicate wasted work. If they recur, look for a slow disk or
       // network, or a limit that is too low.
@@ -78,14 +78,10 @@ export class EventLog {
       case "fetch-dropped":
       case "leader-unfit":
       case "leader-slow":
-        return this.#log("warn", kind, fields);
+        return this.#options.log("warn", kind, fields);
       default:
-        return this.#log("info", kind, fields);
+        return this.#options.log("info", kind, fields);
     }
-  }
-
-  #log(level: LogLevel, event: LogEventName, fields: Readonly<Record<string, unknown>>): void {
-    this.#options.log(level, event, fields);
   }
 
   /**
@@ -96,7 +92,7 @@ export class EventLog {
     const outage = this.#beginLeaderless();
     if (outage.isReasonLogged) return;
     outage.isReasonLogged = true;
-    this.#log("info", "campaign", { term, reason, quietMs: this.#quietMs() });
+    this.#options.log("info", "campaign", { term, reason, quietMs: this.#quietMs() });
   }
 
   #recordLeader(leader: string | undefined): Readonly<Record<string, unknown>> {
@@ -135,10 +131,14 @@ export class EventLog {
       losses.set(outcome.session, { held: 0, waiting: 0, names: [] });
     if (outcome.kind === "session-killed" && outcome.vouched !== undefined) {
       const { ref, label } = outcome.session;
-      this.#log("warn", "holder-gone", { session: ref, label, why: outcome.vouched });
+      this.#options.log("warn", "holder-gone", { session: ref, label, why: outcome.vouched });
     }
     if (outcome.kind === "hand-back-ended")
-      this.#log("warn", "holder-gone", { name: outcome.name, fence: outcome.fence, why: outcome.vouched });
+      this.#options.log("warn", "holder-gone", {
+        name: outcome.name,
+        fence: outcome.fence,
+        why: outcome.vouched,
+      });
     for (const { claim, state } of changes) {
       if (state !== "ended" || !involuntaryReasons.has(claim.end?.reason)) continue;
       const reason = claim.end?.reason;
@@ -176,7 +176,7 @@ export class EventLog {
 
   #logEnd(event: LogEventName, fields: Readonly<Record<string, unknown>>): void {
     const suppression = this.#ends.take(this.#options.monotonicMs());
-    if (suppression !== undefined) this.#log("warn", event, { ...fields, ...suppression });
+    if (suppression !== undefined) this.#options.log("warn", event, { ...fields, ...suppression });
   }
 }
 

@@ -7,12 +7,7 @@
 import type { Duplex } from "node:stream";
 import { crc32 } from "node:zlib";
 import { DecodeError } from "../../core/codec/entry.ts";
-import {
-  createFrameDecoder,
-  encodeFrame,
-  type FrameDecoder,
-  handshakePayloadBytesMax,
-} from "../../core/codec/frame.ts";
+import { encodeFrame, FrameDecoder, handshakePayloadBytesMax } from "../../core/codec/frame.ts";
 
 export type FrameKind = "hello" | "refused" | "ping" | "pong" | "goodbye" | "raft" | "clients";
 
@@ -63,7 +58,7 @@ export class Link {
     this.#socket = socket;
     this.#limits = limits;
     this.#events = events;
-    this.#decoder = createFrameDecoder(Math.min(handshakePayloadBytesMax, limits.frameBytesMax), crc32);
+    this.#decoder = new FrameDecoder(Math.min(handshakePayloadBytesMax, limits.frameBytesMax), crc32);
     socket.on("data", (chunk: Uint8Array) => this.#receive(chunk));
     socket.on("drain", () => this.#unblock());
     socket.on("end", () => this.destroy());

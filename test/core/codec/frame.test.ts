@@ -2,7 +2,7 @@ import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { crc32 } from "../../../src/base/hash.ts";
 import { DecodeError } from "../../../src/core/codec/entry.ts";
-import { createFrameDecoder, encodeFrame, frameHeaderBytes } from "../../../src/core/codec/frame.ts";
+import { encodeFrame, FrameDecoder, frameHeaderBytes } from "../../../src/core/codec/frame.ts";
 import { scaled } from "../../support/scale.ts";
 
 const payloads = fc.array(fc.uint8Array({ minLength: 1, maxLength: 300 }), { maxLength: 20 });
@@ -12,7 +12,7 @@ describe("frames", () => {
     fc.assert(
       fc.property(payloads, fc.array(fc.integer({ min: 1, max: 40 }), { minLength: 1 }), (sent, cuts) => {
         const stream = join(sent.map((payload) => encodeFrame([payload])));
-        const decoder = createFrameDecoder(300);
+        const decoder = new FrameDecoder(300);
 
         const received = split(stream, cuts).flatMap((chunk) => decoder.push(chunk));
 
@@ -25,7 +25,7 @@ describe("frames", () => {
   it("are built by concatenating multiple parts into one payload", () => {
     const frame = encodeFrame([Uint8Array.of(1), Uint8Array.of(), Uint8Array.of(2, 3)]);
 
-    expect(createFrameDecoder(3).push(frame)).toEqual([Uint8Array.of(1, 2, 3)]);
+    expect(new FrameDecoder(3).push(frame)).toEqual([Uint8Array.of(1, 2, 3)]);
   });
 
   it("begin with a big-endian length and CRC", () => {
@@ -39,7 +39,7 @@ describe("frames", () => {
 
   it("are copied, so reusing the receive buffer does not change a decoded payload", () => {
     const chunk = encodeFrame([Uint8Array.of(1, 2, 3)]);
-    const [payload] = createFrameDecoder(10).push(chunk);
+    const [payload] = new FrameDecoder(10).push(chunk);
 
     chunk.fill(255);
 
@@ -52,14 +52,14 @@ describe("frames", () => {
     ["a length of 4 GiB", header(0xffffffff, 0), "4294967295 bytes"],
     ["a wrong CRC", join([header(1, 0), Uint8Array.of(5)]), "CRC mismatch"],
   ])("with %s are rejected, and so are all later frames in the stream", (_name, bytes, message) => {
-    const decoder = createFrameDecoder(100);
+    const decoder = new FrameDecoder(100);
 
     expect(() => decoder.push(bytes)).toThrow(message);
     expect(() => decoder.push(encodeFrame([Uint8Array.of(1)]))).toThrow(DecodeError);
   });
 
   it("are checked against a raised size limit starting with the next header", () => {
-    const decoder = createFrameDecoder(10);
+    const decoder = new FrameDecoder(10);
     const large = encodeFrame([new Uint8Array(11)]);
     decoder.allow(11);
 
@@ -69,7 +69,7 @@ describe("frames", () => {
   it("decode in linear time when delivered one byte at a time", () => {
     const payload = new Uint8Array(1_000_000).fill(7);
     const stream = encodeFrame([payload]);
-    const decoder = createFrameDecoder(payload.length);
+    const decoder = new FrameDecoder(payload.length);
 
     let complete: Uint8Array[] = [];
     for (let i = 0; i < stream.length; i++) complete = decoder.push(stream.subarray(i, i + 1));
@@ -91,7 +91,7 @@ describe("frames", () => {
     fc.assert(
       fc.property(hostile, (bytes) => {
         try {
-          createFrameDecoder(1000).push(bytes);
+          new FrameDecoder(1000).push(bytes);
         } catch (error) {
           if (!(error instanceof DecodeError)) throw error;
         }

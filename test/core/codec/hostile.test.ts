@@ -9,7 +9,7 @@ import { createPrng, type Prng } from "../../../src/base/prng.ts";
 import { decodeCommand, encodeCommand } from "../../../src/core/codec/command.ts";
 import { DecodeError, decodeEntry, encodeEntry } from "../../../src/core/codec/entry.ts";
 import { Source } from "../../../src/core/codec/fields.ts";
-import { createFrameDecoder, encodeFrame } from "../../../src/core/codec/frame.ts";
+import { encodeFrame, FrameDecoder } from "../../../src/core/codec/frame.ts";
 import { decodeImageRecord, encodeImageRecord } from "../../../src/core/codec/image.ts";
 import { decodeMessage, encodeMessage } from "../../../src/core/codec/message.ts";
 import type { Command } from "../../../src/core/locks/commands.ts";
@@ -266,7 +266,7 @@ describe("decoder fuzzing", () => {
     const random = createPrng(seed, "cuts");
 
     feed("frame", 70_000, samples, (bytes) => {
-      const decoder = createFrameDecoder(2_000);
+      const decoder = new FrameDecoder(2_000);
       const at = random.between(0, bytes.length);
       let length = 0;
       for (const piece of [bytes.subarray(0, at), bytes.subarray(at)]) {

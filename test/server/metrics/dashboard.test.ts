@@ -5,7 +5,7 @@
 import { existsSync, readFileSync } from "node:fs";
 import { describe, expect, it } from "vitest";
 import { parse } from "yaml";
-import { createMetrics } from "../../../src/server/metrics/metrics.ts";
+import { Metrics } from "../../../src/server/metrics/metrics.ts";
 import { validatePromql } from "./promql.ts";
 
 const root = new URL("../../../", import.meta.url);
@@ -167,7 +167,7 @@ describe("docs/deploy/monitoring/alerts.yaml", () => {
 
   /** `increase()` misses the event that creates a series, so each series must exist from startup. */
   it("computes rates only over series that a node publishes from startup", async () => {
-    const metrics = createMetrics({ version: "1.2.3", readGauges: () => undefined });
+    const metrics = new Metrics({ version: "1.2.3", readGauges: () => undefined });
     const published = (await metrics.text()).split("\n");
     metrics.close();
     const counted = rules.flatMap(({ expr }) => [

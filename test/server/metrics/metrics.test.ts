@@ -6,7 +6,7 @@
 import { readFileSync } from "node:fs";
 import { afterEach, describe, expect, it } from "vitest";
 import { type MetricEntry, metricCatalog, metricPrefix } from "../../../src/server/metrics/catalog.ts";
-import { createMetrics, type Gauges, type Metrics } from "../../../src/server/metrics/metrics.ts";
+import { type Gauges, Metrics } from "../../../src/server/metrics/metrics.ts";
 import { memberOf } from "../frontend/harness.ts";
 
 const pages = ["reference/metrics.md", "operations/monitoring.md"].map(
@@ -19,7 +19,7 @@ afterEach(() => {
 });
 
 function metricsOf(readGauges: () => Gauges | undefined = () => undefined): Metrics {
-  const metrics = createMetrics({ version: "1.2.3", readGauges });
+  const metrics = new Metrics({ version: "1.2.3", readGauges });
   open.push(metrics);
   return metrics;
 }

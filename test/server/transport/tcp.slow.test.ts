@@ -1,7 +1,7 @@
 import { connect, type Socket } from "node:net";
 import { Duplex } from "node:stream";
 import { afterEach, describe, expect, it } from "vitest";
-import { createFrameDecoder, encodeFrame } from "../../../src/core/codec/frame.ts";
+import { encodeFrame, FrameDecoder } from "../../../src/core/codec/frame.ts";
 import {
   bootstrapDigest,
   type ClusterEnrollment,
@@ -166,7 +166,7 @@ describe("peer messages", () => {
     expect(second).toEqual([true, true, true, true, true, false, false]);
     expect(tooLarge).toEqual([false]);
     expect(whileBlocked).toBe(1);
-    const sent = writes.map((bytes) => createFrameDecoder(1000).push(bytes));
+    const sent = writes.map((bytes) => new FrameDecoder(1000).push(bytes));
     expect(sent.map((frames) => frames.map((frame) => frame[1]))).toEqual([
       [1, 2, 3],
       [4, 5, 6, 7, 8],
@@ -890,7 +890,7 @@ async function startFakeMember(
       return;
     }
     sockets.push(socket);
-    const decoder = createFrameDecoder(1 << 20);
+    const decoder = new FrameDecoder(1 << 20);
     socket.on("data", (chunk) => {
       for (const payload of decoder.push(chunk)) {
         if (payload[0] === 1) {
