@@ -473,9 +473,8 @@ export class Exchange<Id extends RouteId = RouteId> {
       body.destroy();
       return;
     }
-    const headers = commonHeaders(this.context.options, this.requestId);
-    Object.assign(headers, this.#headers, { "content-type": type, "content-length": String(bytes) });
-    this.#writeResponse(200, headers, body);
+    this.setHeader("content-length", String(bytes));
+    this.#write(200, type, body);
   }
 
   problem(problem: Problem): void {
@@ -556,10 +555,10 @@ export class Exchange<Id extends RouteId = RouteId> {
     return true;
   }
 
-  #write(status: number, type: string, json: string): void {
+  #write(status: number, type: string, body: string | Readable): void {
     const headers = commonHeaders(this.context.options, this.requestId);
     Object.assign(headers, this.#headers);
     headers["content-type"] = type;
-    this.#writeResponse(status, headers, json);
+    this.#writeResponse(status, headers, body);
   }
 }

@@ -1,6 +1,7 @@
 /** The HTTP server's lifecycle: listening, and a graceful shutdown that responds to every request. */
 
 import type { AddressInfo, Server } from "node:net";
+import { setTimeout as sleep } from "node:timers/promises";
 import type { FastifyInstance } from "fastify";
 import { formatAddress } from "../../../base/host-port.ts";
 import { createContext } from "../handlers/context.ts";
@@ -24,13 +25,6 @@ import { type Sockets, serveSockets } from "./websockets.ts";
  */
 export class HttpListenError extends Error {
   override readonly name = "HttpListenError";
-  /** The system error code, such as EADDRINUSE or EACCES. */
-  readonly code: string;
-
-  constructor(message: string, cause: NodeJS.ErrnoException) {
-    super(message, { cause });
-    this.code = cause.code ?? "UNKNOWN";
-  }
 }
 
 /** Starts the server. Rejects with HttpListenError if it cannot listen. */
@@ -58,7 +52,7 @@ export async function createHttpServer(
   app.server.on("checkExpectation", (request, response) => app.server.emit("request", request, response));
   const sockets = serveSockets(app.server, context, { ...parts, forwarding: forwarding?.outbound });
   await listen(listener.server, options.listen);
-  return new RunningServer(context, app, { listener, sockets, forwarding });
+  return new RunningServer({ context, app, listener, sockets, forwarding });
 }
 
 /** Returns a generator of connection IDs that are unique across restarts of this node. */
@@ -68,10 +62,13 @@ function idsOf(host: HttpHost): () => string {
   return () => `${boot}${(++count).toString(36)}`;
 }
 
-/** The two sides of client forwarding: sending frames to the leader, and receiving them from followers. */
-interface Forwarders {
-  readonly outbound: Forwarding;
-  readonly inbound: ForwardedClients;
+interface ServerParts {
+  readonly context: HttpContext;
+  readonly app: FastifyInstance;
+  readonly listener: Listener;
+  readonly sockets: Sockets;
+  /** The two sides of client forwarding: sending frames to the leader, and receiving them from followers. */
+  readonly forwarding: { readonly outbound: Forwarding; readonly inbound: ForwardedClients } | undefined;
 }
 
 /**
@@ -85,7 +82,7 @@ function listen(server: Server, { host, port }: HttpServerOptions["listen"]): Pr
   return new Promise((resolve, reject) => {
     server.once("error", (error: NodeJS.ErrnoException) => {
       const at = formatAddress({ host, port });
-      reject(new HttpListenError(`cannot listen on ${at}: ${reasonOf(error)}`, error));
+      reject(new HttpListenError(`cannot listen on ${at}: ${reasonOf(error)}`, { cause: error }));
     });
     server.listen({ host, port, backlog }, resolve);
   });
@@ -110,60 +107,40 @@ function reasonOf(error: NodeJS.ErrnoException): string {
 class RunningServer implements HttpServer {
   readonly host: string;
   readonly port: number;
-  readonly #context: HttpContext;
-  readonly #app: FastifyInstance;
-  readonly #listener: Listener;
-  readonly #sockets: Sockets;
-  readonly #forwarding: Forwarders | undefined;
+  readonly #parts: ServerParts;
   #closing: Promise<void> | undefined;
 
-  constructor(
-    context: HttpContext,
-    app: FastifyInstance,
-    {
-      listener,
-      sockets,
-      forwarding,
-    }: {
-      readonly listener: Listener;
-      readonly sockets: Sockets;
-      readonly forwarding: Forwarders | undefined;
-    },
-  ) {
-    this.#context = context;
-    this.#app = app;
-    this.#forwarding = forwarding;
-    this.#listener = listener;
-    this.#sockets = sockets;
-    const { address, port } = listener.server.address() as AddressInfo;
+  constructor(parts: ServerParts) {
+    this.#parts = parts;
+    const { address, port } = parts.listener.server.address() as AddressInfo;
     this.host = address;
     this.port = port;
   }
 
   get connections(): number {
-    return this.#listener.open;
+    return this.#parts.listener.open;
   }
 
   get watchers(): number {
-    return this.#context.countWatchers();
+    return this.#parts.context.countWatchers();
   }
 
   handlePeerMessage(member: string, json: string): void {
-    runGuarded(this.#context.options, "forwarded", () => {
+    runGuarded(this.#parts.context.options, "forwarded", () => {
       const message = JSON.parse(json) as ForwardedFrames | ForwardedResponses | HistoryMessage;
-      if ("history" in message) this.#context.historySearches.handleMessage(member, message);
-      else if ("frames" in message) this.#forwarding?.inbound.handleMessage(member, message);
-      else this.#forwarding?.outbound.handleMessage(member, message);
+      if ("history" in message) this.#parts.context.historySearches.handleMessage(member, message);
+      else if ("frames" in message) this.#parts.forwarding?.inbound.handleMessage(member, message);
+      else this.#parts.forwarding?.outbound.handleMessage(member, message);
     });
   }
 
   handlePeerDisconnect(member: string): void {
-    this.#forwarding?.outbound.handlePeerDisconnect(member);
-    this.#forwarding?.inbound.handlePeerDisconnect(member);
+    this.#parts.forwarding?.outbound.handlePeerDisconnect(member);
+    this.#parts.forwarding?.inbound.handlePeerDisconnect(member);
   }
 
   close(): Promise<void> {
-    this.#closing ??= this.#close();
+    this.#closing ??= this.#close(this.#parts);
     return this.#closing;
   }
 
@@ -171,38 +148,30 @@ class RunningServer implements HttpServer {
    * Fails long polls immediately. In-flight writes get a grace period, after which they fail with
    * `indeterminate`.
    */
-  async #close(): Promise<void> {
-    const { inFlight, limits } = this.#context;
-    this.#context.isClosing = true;
-    const closed = new Promise<void>((resolve) => this.#listener.close(resolve));
+  async #close({ context, app, listener, sockets, forwarding }: ServerParts): Promise<void> {
+    const { inFlight, limits } = context;
+    context.isClosing = true;
+    const closed = new Promise<void>((resolve) => listener.close(resolve));
     for (const exchange of inFlight) if (!exchange.isWriting) exchange.sendShuttingDown();
     await this.#writesEnd(limits.closeGraceMs);
     for (const exchange of inFlight) exchange.sendShuttingDown();
     // Close the sockets only after the responses have been sent, which happens at the end of this event loop
     // iteration.
-    setImmediate(() => this.#sockets.close());
-    this.#forwarding?.outbound.close();
-    await withTimeout(closed, limits.closeGraceMs / 2);
-    this.#sockets.terminate();
-    this.#listener.closeAll();
+    setImmediate(() => sockets.close());
+    forwarding?.outbound.close();
+    await Promise.race([closed, sleep(limits.closeGraceMs / 2, undefined, { ref: false })]);
+    sockets.terminate();
+    listener.closeAll();
     await closed;
-    await this.#app.close();
+    await app.close();
   }
 
   async #writesEnd(graceMs: number): Promise<void> {
-    const { inFlight } = this.#context;
+    const { inFlight } = this.#parts.context;
     for (let waited = 0; waited < graceMs && inFlight.size > 0; waited += closeStepMs) {
-      await new Promise((resolve) => setTimeout(resolve, closeStepMs));
+      await sleep(closeStepMs);
     }
   }
 }
 
 const closeStepMs = 10;
-
-function withTimeout(promise: Promise<void>, ms: number): Promise<void> {
-  let timer: NodeJS.Timeout | undefined;
-  const timeout = new Promise<void>((resolve) => {
-    timer = setTimeout(resolve, ms);
-  });
-  return Promise.race([promise, timeout]).finally(() => clearTimeout(timer));
-}

@@ -304,7 +304,7 @@ describe("the HTTP listener", () => {
 
     await expect(second).rejects.toMatchObject({
       name: "HttpListenError",
-      code: "EADDRINUSE",
+      cause: { code: "EADDRINUSE" },
       message: `cannot listen on 127.0.0.1:${server.server.port}: the port is in use by another process`,
     });
     await server.close();
