@@ -6,7 +6,7 @@
  */
 import { readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { isClaimId, isSessionId } from "../api/names.ts";
-import { CliError, exitCodes } from "./exit-codes.ts";
+import { CliError, exitCodes, usageError } from "./exit-codes.ts";
 
 export interface SavedClaim {
   readonly lock: string;
@@ -71,7 +71,7 @@ export function readClaimFile(path: string): SavedClaim {
     // Invalid JSON: fall through to the usage error below.
   }
   const detail = `${path} is not a claim file\nPass the file that \`holdfast acquire --claim-file\` wrote.`;
-  throw new CliError({ exitCode: exitCodes.usage, code: "usage", detail });
+  throw usageError(detail);
 }
 
 function write(path: string, record: SavedClaim, flag: "wx" | "w"): void {

@@ -141,3 +141,8 @@ function unavailable(error: NoResponse): CliError {
       : `Pass a node's \`http\` address, not its \`peer\` address, with --endpoint or HOLDFAST_ENDPOINTS${isTimeout ? ", or increase --timeout" : ""}.`;
   return failed(isTimeout ? "timeout" : "unreachable", remedy);
 }
+
+export function pathWith(path: string, parameters: Readonly<Record<string, string | undefined>>): string {
+  const given = Object.entries(parameters).filter((pair): pair is [string, string] => pair[1] !== undefined);
+  return `${path}?${new URLSearchParams(given).toString()}`;
+}

@@ -11,7 +11,7 @@ import { isSettingName, type SettingName, settingBounds, settingNames } from "..
 import type { ClusterFacts } from "../../diagnosis/facts.ts";
 import { hasLeaderContact, reachabilityOf } from "../../diagnosis/health.ts";
 import { closest } from "../../server/config/closest.ts";
-import { apiFailure, mustSucceed, type TypedResponse } from "../api-failure.ts";
+import { mustSucceed, type TypedResponse } from "../api-failure.ts";
 import type { Online } from "../declare.ts";
 import { CliError, exitCodes, usageError } from "../exit-codes.ts";
 import { callApi, connect, createHttpClient, type HttpClient } from "../http-client.ts";
@@ -197,8 +197,7 @@ async function waitForLeader(client: HttpClient, target: string): Promise<string
   const startedMs = performance.now();
   for (;;) {
     const response = await client.request({ method: "GET", path: "/v1/cluster" });
-    if (response.status !== 200) throw apiFailure(response);
-    const { leader } = viewOf<ClusterView>(response) ?? {};
+    const { leader } = mustSucceed<ClusterView>(response).body;
     if (leader === target || performance.now() - startedMs > transferMsMax) return leader;
     await sleep(pollIntervalMs);
   }

@@ -9,7 +9,6 @@ import {
   fetchLivePage,
   type HistoryRun,
   type NameOrPrefix,
-  pathWith,
   preferLeader,
   readClaims,
   requestHistory,
@@ -17,7 +16,7 @@ import {
 import { boundsOf, formatBounds, type PeriodOptions } from "../history/period.ts";
 import { namesOf } from "../history/record-stats.ts";
 import { rankedStats, statsByName, statsRow } from "../history/stats.ts";
-import { connect, type HttpClient } from "../http-client.ts";
+import { connect, type HttpClient, pathWith } from "../http-client.ts";
 import { age } from "../messages.ts";
 import { lockNameOf } from "../operands.ts";
 import { type TableRow, table } from "../output.ts";

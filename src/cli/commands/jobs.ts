@@ -5,7 +5,7 @@ import { printable } from "../../base/printable.ts";
 import { mustSucceed } from "../api-failure.ts";
 import type { Online } from "../declare.ts";
 import { CliError, exitCodes } from "../exit-codes.ts";
-import { type ApiResponse, connect, type HttpClient } from "../http-client.ts";
+import { type ApiResponse, connect, type HttpClient, pathWith } from "../http-client.ts";
 import { age } from "../messages.ts";
 import { lockNameOf } from "../operands.ts";
 import { type TableRow, table } from "../output.ts";
@@ -39,10 +39,8 @@ async function fetchJobs(
   const jobs = new Map<string, JobView>();
   let cursor: string | undefined;
   for (;;) {
-    const query = new URLSearchParams({ ...filter, limit: "1000", ...(cursor !== undefined && { cursor }) });
-    const page = bodyOf<JobsView>(
-      await client.request({ method: "GET", path: `/v1/jobs?${query.toString()}` }),
-    );
+    const path = pathWith("/v1/jobs", { ...filter, limit: "1000", cursor });
+    const page = bodyOf<JobsView>(await client.request({ method: "GET", path }));
     for (const job of page.items) jobs.set(job.name, job);
     cursor = page.cursor;
     if (cursor === undefined) return { items: [...jobs.values()], at: page.at };

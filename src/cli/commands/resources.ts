@@ -12,7 +12,7 @@ import { explainJob } from "../../diagnosis/explain-job.ts";
 import { mustSucceed } from "../api-failure.ts";
 import type { Online } from "../declare.ts";
 import { exitCodes } from "../exit-codes.ts";
-import { type ApiResponse, callApi, connect, type HttpClient } from "../http-client.ts";
+import { type ApiResponse, callApi, connect, type HttpClient, pathWith } from "../http-client.ts";
 import {
   age,
   formatAtLeast,
@@ -241,11 +241,8 @@ export async function listAll<Item extends object>(
   const rows: TableRow[] = [];
   let { cursor } = options;
   do {
-    const query = Object.entries({ prefix, state, ...filters, limit: String(limit), cursor });
-    const search = new URLSearchParams(
-      query.filter((pair): pair is [string, string] => pair[1] !== undefined),
-    );
-    const request = { method: "GET", path: `${path}?${search.toString()}` } as const;
+    const query = { prefix, state, ...filters, limit: String(limit), cursor };
+    const request = { method: "GET", path: pathWith(path, query) } as const;
     const response = mustSucceed<ListView<Item>>(await client.request(request));
     if (output.format === "json") output.data(response, "");
     else if (output.format === "text") rows.push(...response.body.items.map(row));

@@ -10,7 +10,7 @@ import { loadAttentionFacts, type ReadView, uncheckedWithoutLeader } from "../..
 import { mustSucceed } from "../api-failure.ts";
 import type { Online } from "../declare.ts";
 import { CliError, exitCodes } from "../exit-codes.ts";
-import { connect, type HttpClient } from "../http-client.ts";
+import { connect, type HttpClient, pathWith } from "../http-client.ts";
 import { paint } from "../output.ts";
 import { formatTime } from "../times.ts";
 import { fetchLeaderView } from "./cluster.ts";
@@ -58,10 +58,7 @@ async function fetchAttentionFacts(client: HttpClient): Promise<AttentionFacts> 
   const unchecked = { cluster, responders, names: [], omitted: [uncheckedWithoutLeader] };
   if (!hasLeaderContact(cluster)) return unchecked;
   const read: ReadView = async <View extends object>(path: string, query = {}) => {
-    const response = await client.request({
-      method: "GET",
-      path: `/${path}?${new URLSearchParams(query).toString()}`,
-    });
+    const response = await client.request({ method: "GET", path: pathWith(`/${path}`, query) });
     // A node of 0.5.0 rejects a job's name with 422.
     return [404, 409, 422].includes(response.status) ? undefined : mustSucceed<View>(response).body;
   };

@@ -7,6 +7,7 @@ import { type ChildProcess, spawn } from "node:child_process";
 import { createWriteStream } from "node:fs";
 import { fileURLToPath } from "node:url";
 import type { ClusterView } from "../../api/types.ts";
+import { parseObject } from "../../base/json.ts";
 import { exchange } from "../../clients/typescript/transport/index.ts";
 import { type DevDirectory, type DevNode, devHost } from "./directory.ts";
 
@@ -94,12 +95,8 @@ export class NodeProcess {
     this.#rest = (lines.pop() ?? "").slice(-65_536);
     for (const line of lines) {
       if (!line.includes('"detail"')) continue;
-      try {
-        const { detail } = JSON.parse(line) as { readonly detail?: unknown };
-        if (typeof detail === "string") this.#lastFailure = detail;
-      } catch {
-        // The line is not a JSON failure report. It is still written to the log file.
-      }
+      const detail = parseObject(line)?.["detail"];
+      if (typeof detail === "string") this.#lastFailure = detail;
     }
   }
 

@@ -1,7 +1,8 @@
 /** Approximates the live claims for nodes of release 0.4.0, whose history has only finished ones. */
 import type { HistoryClaimView, ListView, LockView, SemaphoreView } from "../../api/types.ts";
 import { viewOf } from "../../clients/typescript/values/index.ts";
-import { type HistoryRun, type Parameters, pathWith, leaderTimeoutMs as timeoutMs } from "./pages.ts";
+import { pathWith } from "../http-client.ts";
+import { type HistoryRun, type Parameters, leaderTimeoutMs as timeoutMs } from "./pages.ts";
 
 /** A claim that is still held or waiting. Its times are estimated from this host's clock. */
 export interface LiveClaim

@@ -6,7 +6,7 @@ import type { HistoryClaimView, HistoryView } from "../../api/types.ts";
 import { viewOf } from "../../clients/typescript/values/index.ts";
 import { mustSucceed } from "../api-failure.ts";
 import { CliError, exitCodes } from "../exit-codes.ts";
-import type { ApiRequest, ApiResponse, HttpClient } from "../http-client.ts";
+import { type ApiRequest, type ApiResponse, type HttpClient, pathWith } from "../http-client.ts";
 import type { Caveats } from "./caveats.ts";
 
 export type NameOrPrefix = { readonly name: string } | { readonly prefix: string };
@@ -23,11 +23,6 @@ export const pageItems = 1_000;
 export const leaderTimeoutMs = 5_000;
 
 export type Parameters = Readonly<Record<string, string | undefined>>;
-
-export function pathWith(path: string, parameters: Parameters): string {
-  const given = Object.entries(parameters).filter((pair): pair is [string, string] => pair[1] !== undefined);
-  return `${path}?${new URLSearchParams(given).toString()}`;
-}
 
 /** Directs later requests to the leader, if there is one. A follower may lack a claim that has just ended. */
 export async function preferLeader(client: HttpClient): Promise<void> {

@@ -1,21 +1,9 @@
 /** Sums records by name, where a node's totals do not apply: with `--limit`, within a group, and on release 0.4.0. */
-import type { HistoryClaimView } from "../../api/types.ts";
+import type { HistoryClaimView, NameStatsView } from "../../api/types.ts";
 import { verdictOf } from "../../base/job-outcomes.ts";
 import { compareStrings } from "../../base/order.ts";
 
-export interface NameStats {
-  readonly name: string;
-  readonly holds: number;
-  readonly heldMs: number;
-  /** The waits of all claims count, whether or not they were granted. */
-  readonly medianWaitMs: number;
-  readonly longestWaitMs: number;
-  readonly timeouts: number;
-  readonly losses: number;
-  /** The number of holds whose work failed or was terminated. */
-  readonly failures: number;
-  readonly waitedMs: number;
-}
+export type NameStats = Omit<NameStatsView, "kind" | "refusals" | "live" | "partial">;
 
 export function namesOf({ resources }: Pick<HistoryClaimView, "resources">): readonly string[] {
   return resources.map((one) => ("lock" in one ? one.lock : one.semaphore));

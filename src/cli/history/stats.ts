@@ -3,9 +3,10 @@ import type { HistoryStatsView, NameStatsView } from "../../api/types.ts";
 import { compareStrings } from "../../base/order.ts";
 import { trimName } from "../../base/trim-name.ts";
 import { mustSucceed } from "../api-failure.ts";
+import { pathWith } from "../http-client.ts";
 import { age } from "../messages.ts";
 import type { TableRow } from "../output.ts";
-import { type HistoryRun, pageItems, pathWith, readClaims, requestHistory } from "./pages.ts";
+import { type HistoryRun, pageItems, readClaims, requestHistory } from "./pages.ts";
 import { type NameStats, RecordStats } from "./record-stats.ts";
 
 type StatsItem = NameStats & Partial<NameStatsView>;

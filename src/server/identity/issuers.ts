@@ -6,6 +6,7 @@ import { createReadStream, readFileSync } from "node:fs";
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { errorMessageOf } from "../../base/error-message.ts";
+import { isObject } from "../../base/json.ts";
 import type { Logger } from "../../base/logger.ts";
 import type { KeysMessage } from "../../core/codec/message.ts";
 import type { IssuerConfig } from "../config/types.ts";
@@ -14,7 +15,7 @@ import { replaceFileAsync } from "../storage/files.ts";
 import type { IssuerStatus, JwtVerdict, JwtVerifier, SendKeys } from "./contract.ts";
 import { Issuer, type IssuerHost } from "./issuer.ts";
 import { decodeKeySet, encodeKeySet, type KeySet, noKeys } from "./key-set.ts";
-import { isJsonObject, isLive, parseJwks, type SigningKey } from "./keys.ts";
+import { isLive, parseJwks, type SigningKey } from "./keys.ts";
 import { verifyJwt } from "./verify.ts";
 
 /** The contents of `issuer-keys.json`: the keys by issuer URL. */
@@ -153,7 +154,7 @@ export async function fetchKeys(issuer: IssuerConfig, signal: AbortSignal): Prom
 async function discoverKeysUrl(issuer: IssuerConfig, signal: AbortSignal): Promise<string> {
   const url = `${issuer.url.replace(/\/$/, "")}/.well-known/openid-configuration`;
   const document = await getDocument(url, issuer, signal);
-  const { issuer: named, jwks_uri: keysUrl } = isJsonObject(document)
+  const { issuer: named, jwks_uri: keysUrl } = isObject(document)
     ? document
     : ({} as Record<string, unknown>);
   if (named !== issuer.url) throw new Error(`${url} names another issuer`);

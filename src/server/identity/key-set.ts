@@ -1,13 +1,7 @@
 /** What a member knows about an issuer's keys, as it is cached on disk and shared with the other members. */
-import {
-  identityOf,
-  isJsonObject,
-  isLive,
-  type JsonObject,
-  keysMax,
-  parseKey,
-  type SigningKey,
-} from "./keys.ts";
+
+import { isObject, type JsonObject } from "../../base/json.ts";
+import { identityOf, isLive, keysMax, parseKey, type SigningKey } from "./keys.ts";
 
 export interface KeySet {
   readonly keys: readonly SigningKey[];
@@ -29,7 +23,7 @@ export function encodeKeySet({ keys, fetchedWallMs }: KeySet): readonly JsonObje
 
 /** Throws if `rows` is not a result of `encodeKeySet`. */
 export function decodeKeySet(rows: unknown): KeySet {
-  if (!Array.isArray(rows) || rows.length > 2 * keysMax || !rows.every(isJsonObject))
+  if (!Array.isArray(rows) || rows.length > 2 * keysMax || !rows.every(isObject))
     throw new Error("invalid list of keys");
   const keys = rows.map(({ jwk, withdrawnWallMs, undoneWallMs }) => {
     const key = parseKey(jwk);

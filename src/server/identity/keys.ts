@@ -1,8 +1,7 @@
 /** An issuer's signing keys: parses a JWKS (RFC 7517), and remembers keys that the issuer has withdrawn. */
 import { createPublicKey, type JsonWebKey } from "node:crypto";
 import { createVerifier } from "fast-jwt";
-
-export type JsonObject = Readonly<Record<string, unknown>>;
+import { isObject } from "../../base/json.ts";
 
 export interface SigningKey {
   /** The public parameters, with `kid`. */
@@ -19,20 +18,16 @@ export interface SigningKey {
 /** The limit for an issuer's published keys, and again for its withdrawn ones. */
 export const keysMax = 100;
 
-export function isJsonObject(value: unknown): value is JsonObject {
-  return typeof value === "object" && value !== null && !Array.isArray(value);
-}
-
 /** Skips keys of other types and uses, as RFC 7517 §5 recommends. Throws if `jwks` is not a JWKS. */
 export function parseJwks(jwks: unknown): readonly SigningKey[] {
-  const keys = isJsonObject(jwks) ? jwks["keys"] : undefined;
+  const keys = isObject(jwks) ? jwks["keys"] : undefined;
   if (!Array.isArray(keys)) throw new Error('the JWKS has no "keys" array');
   if (keys.length > keysMax) throw new Error(`the JWKS has more than ${keysMax} keys`);
   return keys.flatMap((jwk) => parseKey(jwk) ?? []);
 }
 
 export function parseKey(jwk: unknown): SigningKey | undefined {
-  if (!isJsonObject(jwk)) return undefined;
+  if (!isObject(jwk)) return undefined;
   const { kid, kty, crv, use = "sig", key_ops: operations = ["verify"] } = jwk;
   const algorithm = kty === "RSA" ? "RS256" : kty === "EC" && crv === "P-256" ? "ES256" : undefined;
   if (typeof kid !== "string" || algorithm === undefined || (jwk["alg"] ?? algorithm) !== algorithm)

@@ -4,10 +4,11 @@
  * parameters that carry a key or a URL are never read (RFC 8725 §3.10).
  */
 import { isUtf8 } from "node:buffer";
+import { type JsonObject, parseObject } from "../../base/json.ts";
 import { claimAt, tokenNameOf } from "../config/token-template.ts";
 import type { IssuerConfig } from "../config/types.ts";
 import type { JwtCheck, JwtVerdict } from "./contract.ts";
-import { isJsonObject, isLive, type JsonObject, type SigningKey } from "./keys.ts";
+import { isLive, type SigningKey } from "./keys.ts";
 
 export interface TrustedIssuer {
   readonly config: IssuerConfig;
@@ -95,12 +96,7 @@ function isTime(value: unknown): value is number {
 function decodeObject(part: string): JsonObject | undefined {
   const bytes = decodeBytes(part);
   if (bytes === undefined || !isUtf8(bytes)) return undefined;
-  try {
-    const value: unknown = JSON.parse(bytes.toString());
-    return isJsonObject(value) ? value : undefined;
-  } catch {
-    return undefined;
-  }
+  return parseObject(bytes.toString());
 }
 
 /** Accepts only canonical base64url. `Buffer.from` alone skips whatever it cannot decode. */
