@@ -1,12 +1,9 @@
 /**
- * Tracks all open connections on the port. Closes those that time out (`timeouts.ts`). When total memory use
- * is too high, also closes the connections that use the most memory.
+ * Tracks all open connections on the port, and checks the busy ones regularly. When total memory use
+ * is too high, closes the connections that use the most memory.
  */
 import type { Socket } from "node:net";
-import type { PortTls } from "../../certs/reloader.ts";
-import { violatesTlsPolicy } from "./authenticate.ts";
 import type { ListenerLimits, OnLimit } from "./limits.ts";
-import { type Activity, ProgressTimeout } from "./timeouts.ts";
 
 const checkEveryMs = 100;
 /**
@@ -16,28 +13,19 @@ const checkEveryMs = 100;
 const checkTimeShare = 1 / 100;
 const checkEveryMsMax = 1_000;
 
-interface Connection {
-  readonly timeout: ProgressTimeout;
-  readonly activity: () => Activity | undefined;
-  /**
-   * Undefined for HTTP connections, because the HTTP server sends its own error response to clients that do
-   * not use TLS.
-   */
-  readonly isBarred: (() => boolean) | undefined;
-}
+/** Returns the bytes that a connection keeps outside its socket's buffer, or undefined if it is idle. May close it. */
+type Check = (socket: Socket, nowMs: number) => number | undefined;
 
 export class Connections {
-  readonly #tls: PortTls | undefined;
   readonly #limits: ListenerLimits;
   readonly #onLimit: OnLimit | undefined;
   readonly #open = new Set<Socket>();
   /** Excludes idle HTTP connections. A holder has one to each node, so checking them would be most of the work. */
-  readonly #watched = new Map<Socket, Connection>();
+  readonly #watched = new Map<Socket, Check>();
   #timer: NodeJS.Timeout | undefined;
 
-  constructor(tls: PortTls | undefined, limits: ListenerLimits, onLimit?: OnLimit) {
+  constructor(limits: ListenerLimits, onLimit?: OnLimit) {
     this.#onLimit = onLimit;
-    this.#tls = tls;
     this.#limits = limits;
   }
 
@@ -46,10 +34,9 @@ export class Connections {
     socket.once("close", () => this.#open.delete(socket));
   }
 
-  /** Checks a connection regularly, until it closes or `activity` returns undefined. */
-  watch(socket: Socket, { isHttp }: { readonly isHttp: boolean }, activity: Connection["activity"]): void {
-    const isBarred = isHttp ? undefined : () => violatesTlsPolicy({ tls: this.#tls }, socket);
-    this.#watched.set(socket, { timeout: new ProgressTimeout(this.#limits), activity, isBarred });
+  /** Checks a connection regularly, until it closes or `check` returns undefined. */
+  watch(socket: Socket, check: Check): void {
+    this.#watched.set(socket, check);
     if (this.#timer === undefined) this.#checkAfter(checkEveryMs);
   }
 
@@ -73,14 +60,13 @@ export class Connections {
   #check(nowMs: number): void {
     const sizes: { readonly bytes: number; readonly socket: Socket }[] = [];
     let keptBytes = 0;
-    for (const [socket, { timeout, activity, isBarred }] of this.#watched) {
-      const now = socket.destroyed ? undefined : activity();
-      if (now === undefined) {
+    for (const [socket, check] of this.#watched) {
+      const heldBytes = socket.destroyed ? undefined : check(socket, nowMs);
+      if (heldBytes === undefined) {
         this.#watched.delete(socket);
         continue;
       }
-      if (timeout.hasExpired(now, nowMs) || isBarred?.()) socket.destroy();
-      const bytes = socket.writableLength + now.keptBytes;
+      const bytes = socket.writableLength + heldBytes;
       keptBytes += bytes;
       if (bytes > 0) sizes.push({ bytes, socket });
     }

@@ -12,11 +12,11 @@ import { createServer as createSecureServer, type SecureContextOptions } from "n
 import type { NodeCertificates } from "../../certs/folder.ts";
 import type { PortTls } from "../../certs/reloader.ts";
 import { peekFirstBytes, tlsHandshake } from "../../sniff-protocol.ts";
-import { isSecure } from "./authenticate.ts";
+import { isSecure, violatesTlsPolicy } from "./authenticate.ts";
 import { type AcceptedConnection, ConnectionSlots } from "./connection-slots.ts";
 import { Connections } from "./connections.ts";
 import type { ListenerLimits, OnLimit } from "./limits.ts";
-import type { Activity } from "./timeouts.ts";
+import { type Activity, ProgressTimeout } from "./timeouts.ts";
 
 /** A protocol other than HTTP on the same port. */
 export interface OtherProtocol {
@@ -77,7 +77,7 @@ export function createListener(
   tls?.certificates.follow((certificates) => secure?.setSecureContext(tlsOptionsOf(certificates)));
   const silent = new Set<Socket>();
   const slots = new ConnectionSlots(max);
-  const connections = new Connections(tls, limits, onLimit);
+  const connections = new Connections(limits, onLimit);
   const handshakes = new HandshakePacer();
   const serve = (socket: Socket, accepted: AcceptedConnection | undefined): void => {
     silent.add(socket);
@@ -95,7 +95,13 @@ export function createListener(
         // Assign a connection slot now, because the requests are proxied to the leader and this node never
         // sees the client's token.
         if (accepted !== undefined && activity().kind === "exempt") slots.take(accepted);
-        return connections.watch(socket, { isHttp: false }, activity);
+        // HTTP needs neither check, because its server has timeouts, and responds with an error to clients without TLS.
+        const timeout = new ProgressTimeout(limits);
+        return connections.watch(socket, (_, nowMs) => {
+          const current = activity();
+          if (timeout.hasExpired(current, nowMs) || violatesTlsPolicy({ tls }, socket)) socket.destroy();
+          return current.keptBytes;
+        });
       }
       if (isHandshake && secure !== undefined)
         handshakes.add(socket, () => {
@@ -106,12 +112,8 @@ export function createListener(
     });
   };
   const server = createServer({ noDelay: true }, (socket) => serve(socket, slots.add(socket)));
-  const watch = (socket: Socket, isUpgraded: boolean): void =>
-    connections.watch(socket, { isHttp: true }, () => {
-      const keptBytes = heldBytes(socket) ?? (isUpgraded ? 0 : undefined);
-      return keptBytes === undefined ? undefined : { kind: "exempt", progress: 0, keptBytes };
-    });
-  app.on("request", ({ socket }) => watch(socket, false)).on("upgrade", ({ socket }) => watch(socket, true));
+  app.on("request", ({ socket }) => connections.watch(socket, heldBytes));
+  app.on("upgrade", ({ socket }) => connections.watch(socket, () => heldBytes(socket) ?? 0));
   // Node.js enforces a server's timeouts only after this event. `app` never listens itself, so emit the event
   // manually.
   app.emit("listening");

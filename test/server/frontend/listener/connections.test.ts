@@ -96,14 +96,14 @@ it("a Redis client that does not read its replies is disconnected", async () => 
 it("an idle connection is not checked until its next request, which counts toward the memory limit", () => {
   vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"] });
   onTestFinished(() => void vi.useRealTimers());
-  const connections = new Connections(undefined, { ...defaultLimits, keptBytes: 10 });
+  const connections = new Connections({ ...defaultLimits, keptBytes: 10 });
   const [socket, idle] = [new Socket(), vi.fn(() => undefined)];
 
-  connections.watch(socket, { isHttp: true }, idle);
+  connections.watch(socket, idle);
   vi.advanceTimersByTime(5_000);
   expect([idle.mock.calls.length, socket.destroyed]).toEqual([1, false]);
 
-  connections.watch(socket, { isHttp: true }, () => ({ kind: "exempt", progress: 0, keptBytes: 11 }));
+  connections.watch(socket, () => 11);
   vi.advanceTimersByTime(1_000);
   expect(socket.destroyed).toBe(true);
 });
