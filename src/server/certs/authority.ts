@@ -25,7 +25,7 @@ import {
   memberUri,
   validFor,
 } from "./issue.ts";
-import { CertificateError, certificateBlock } from "./pem.ts";
+import { CertificateError, certificateBlock, pemOf } from "./pem.ts";
 
 const authorityDays = 3_650;
 const memberDays = 400;
@@ -137,7 +137,7 @@ export function prepareForExternalCa(
       "is missing, but the members already have an admin token",
       "Run this command on the host that has the file, or replace the token with --new-admin",
     );
-  const [sequencerKey = createSequencerKey()] = [folder, ...memberDirs].flatMap(
+  const [sequencerKey = pemOf(generateKeyPairSync("ed25519").privateKey)] = [folder, ...memberDirs].flatMap(
     (path) => readIfExists(join(path, "sequencer.key")) ?? [],
   );
   createFolder(folder);
@@ -152,10 +152,6 @@ export function prepareForExternalCa(
     write(join(path, "sequencer.key"), sequencerKey, true);
   }
   return { isNewAdmin };
-}
-
-function createSequencerKey(): string {
-  return generateKeyPairSync("ed25519").privateKey.export({ type: "pkcs8", format: "pem" }).toString();
 }
 
 /**

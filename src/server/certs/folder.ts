@@ -16,7 +16,7 @@ import { createSecureContext } from "node:tls";
 import { buildChain, externalIssuerOf, isIssuedBy, isValidAt } from "./chain.ts";
 import { memberUses } from "./issue.ts";
 import { expectedName, type MemberNaming, memberIn } from "./member-name.ts";
-import { CertificateError, readCertificates, readPrivateKey, readTextFile } from "./pem.ts";
+import { CertificateError, pemOf, readCertificates, readPrivateKey, readTextFile } from "./pem.ts";
 
 export { CertificateError };
 
@@ -233,10 +233,6 @@ function pairOf(file: string, chain: readonly X509Certificate[], key: KeyObject,
     throw new CertificateError(file, `cannot be used for TLS (${(error as Error).message})`);
   }
   return pair;
-}
-
-function pemOf(key: KeyObject): string {
-  return key.export({ type: "pkcs8", format: "pem" }).toString();
 }
 
 /** Throws CertificateError unless the certificate is valid at `now`. */

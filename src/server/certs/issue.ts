@@ -24,6 +24,7 @@ import {
   time,
   utf8,
 } from "./der.ts";
+import { pemOf } from "./pem.ts";
 
 /** A certificate and its private key, both PEM-encoded. */
 export interface IssuedCertificate {
@@ -150,8 +151,8 @@ function signCertificate(
   );
   const signed = sequence(content, ecdsaWithSha256, bits(sign("sha256", content, signer)));
   return {
-    certificate: pem("CERTIFICATE", signed),
-    key: key.export({ type: "pkcs8", format: "pem" }) as string,
+    certificate: new X509Certificate(signed).toString(),
+    key: pemOf(key),
   };
 }
 
@@ -193,11 +194,4 @@ function keyId(key: KeyObject): Buffer {
     .update(key.export({ type: "spki", format: "der" }))
     .digest()
     .subarray(0, 20);
-}
-
-function pem(label: string, der: Der): string {
-  const lines = Buffer.from(der)
-    .toString("base64")
-    .replace(/.{64}(?=.)/g, "$&\n");
-  return `-----BEGIN ${label}-----\n${lines}\n-----END ${label}-----\n`;
 }

@@ -104,3 +104,7 @@ function readBytes(file: string): Buffer {
     );
   }
 }
+
+export function pemOf(key: KeyObject): string {
+  return key.export({ type: "pkcs8", format: "pem" }).toString();
+}
