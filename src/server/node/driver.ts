@@ -341,10 +341,7 @@ class Driver implements NodeDriver {
 
   changeMembers(
     request: MembershipRequest,
-    {
-      expected,
-      isDryRun = false,
-    }: { readonly expected?: number | undefined; readonly isDryRun?: boolean | undefined },
+    { expected, isDryRun = false }: Parameters<HoldfastNode["changeMembers"]>[1],
   ): MembershipResult {
     const notLeading = this.notLeading();
     if (notLeading !== undefined) return notLeading;

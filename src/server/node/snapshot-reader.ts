@@ -15,7 +15,7 @@ import type { TableOptions } from "../../core/locks/packed/table.ts";
 import type { MachineState } from "../../core/locks/records.ts";
 import { stateHash, stateHashByName } from "../../core/locks/snapshot/hash.ts";
 import { ImageError, ImageReader } from "../../core/locks/snapshot/image-reader.ts";
-import type { ConfigurationAt, LogBoundary, LogIndex } from "../../core/raft/types.ts";
+import type { LogIndex } from "../../core/raft/types.ts";
 import type { ReadDone } from "../storage/contract.ts";
 
 /** Thrown if the bytes are corrupt or belong to a different snapshot. */
@@ -35,11 +35,7 @@ export interface SnapshotScope {
 }
 
 /** A loaded state and the last entry that it covers. */
-export interface LoadedSnapshot {
-  readonly clusterId: string;
-  readonly last: LogBoundary;
-  /** The configuration as of `last`. */
-  readonly configuration: ConfigurationAt;
+export interface LoadedSnapshot extends SnapshotHeader {
   readonly state: MachineState;
 }
 
