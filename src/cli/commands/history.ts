@@ -6,10 +6,10 @@ import type { Online } from "../declare.ts";
 import { Caveats } from "../history/caveats.ts";
 import { fetchLiveClaims, type LiveClaim } from "../history/older-nodes.ts";
 import {
+  catchUpWithLeader,
   fetchLivePage,
   type HistoryRun,
   type NameOrPrefix,
-  preferLeader,
   readClaims,
   requestHistory,
 } from "../history/pages.ts";
@@ -45,7 +45,7 @@ export async function history(invocation: Online<HistoryCommandOptions>): Promis
   const given = nameFilterOf(operands[0], options.prefix === true);
   const bounds = boundsOf(options, Date.now());
   const client = connect(options);
-  await preferLeader(client);
+  await catchUpWithLeader(client);
   const { filter, query } = await resolveGroup(client, given);
   const parameters = {
     ...query,

@@ -24,8 +24,8 @@ export const leaderTimeoutMs = 5_000;
 
 export type Parameters = Readonly<Record<string, string | undefined>>;
 
-/** Directs later requests to the leader, if there is one. A follower may lack a claim that has just ended. */
-export async function preferLeader(client: HttpClient): Promise<void> {
+/** A follower may lack a claim that has just ended. The heartbeat of a confirmed read tells it what is committed. */
+export async function catchUpWithLeader(client: HttpClient): Promise<void> {
   await client.plain
     .request({ method: "GET", path: "/v1/semaphores?limit=1", timeoutMs: leaderTimeoutMs })
     .catch(() => undefined);
