@@ -1,14 +1,12 @@
 /** The checks that need only the ledger. Each is pure, and returns its violations. */
 import {
   type Hold,
-  type Instance,
   isOfCrowd,
   isOutage,
   type Ledger,
   resumeMs,
   semaphoreCapacity,
   type Task,
-  ttlMs,
 } from "./ledger.ts";
 
 export function findConflicts(ledger: Ledger): readonly string[] {
@@ -58,10 +56,7 @@ export function findLosses(ledger: Ledger): readonly string[] {
     const expectedFrom = instance.killed ?? (form === "elect" ? instance.stopping : undefined);
     const signals = holds.flatMap(({ end }) => (end?.state === "signaled" ? end : []));
     const loss = [...signals, ...(result?.code === "lock-lost" ? [result] : [])].find(
-      ({ line, ms }) =>
-        line < (expectedFrom?.line ?? Infinity) &&
-        !ledger.explainsLoss(ms) &&
-        !(isFirstLeaseOfPrevious(instance, ms) && ledger.allows("outages", ms)),
+      ({ line, ms }) => line < (expectedFrom?.line ?? Infinity) && !ledger.explainsLoss(ms),
     );
     return loss === undefined || ending === "hang"
       ? []
@@ -69,20 +64,9 @@ export function findLosses(ledger: Ledger): readonly string[] {
   });
 }
 
-/** Time to start a process and open its session, and then one lease. */
-const firstLeaseMsMax = ttlMs + 3_000;
-
 /**
- * The TypeScript library of 0.5.0 renews nothing until its renewal thread has started, so an outage can count from the
- * start of its session (docs/guides/choosing-a-ttl.md).
- */
-function isFirstLeaseOfPrevious({ isPrevious, replica, started }: Instance, ms: number): boolean {
-  return isPrevious && replica.startsWith("typescript") && ms - started.ms <= firstLeaseMsMax;
-}
-
-/**
- * After an outage, some application gets a lock within seconds. So does every current client that lost a role for
- * which no other replica campaigns. Clients of the previous release may wait for their old session to expire.
+ * After an outage, some application gets a lock within seconds. So does every client that lost a role for
+ * which no other replica campaigns.
  */
 export function findSlowRecoveries(ledger: Ledger): readonly string[] {
   const outages = [...ledger.events.values()].filter(({ impact }) => isOutage(impact));
@@ -94,9 +78,9 @@ export function findSlowRecoveries(ledger: Ledger): readonly string[] {
     const resumed = ledger.holds.filter(({ begin }) => fromMs <= begin.ms && begin.ms <= deadlineMs);
     if (!resumed.some(({ begin }) => begin.ms >= toMs)) return `no grant within ${resumeMs} ms of ${name}`;
     return ledger.holds.flatMap(({ task, end }) => {
-      const { isPrevious, stopping, killed } = task.instance;
+      const { stopping, killed } = task.instance;
       if (!task.isRole || end === undefined || end.ms < fromMs || end.ms > toMs) return [];
-      if (isPrevious || ((stopping ?? killed)?.ms ?? Infinity) < deadlineMs) return [];
+      if (((stopping ?? killed)?.ms ?? Infinity) < deadlineMs) return [];
       return resumed.some((next) => next.task.name === task.name && next.begin.line > end.line)
         ? []
         : `${ledger.describe(task, end)} did not resume within ${resumeMs} ms of ${name}`;

@@ -5,7 +5,7 @@ import { Ledger } from "./ledger.ts";
 import { findGrowth } from "./resources.ts";
 
 /** `1 once` starts the instance `1` and sends it task 1. Tasks use one name, except with `other`. A line takes one second. */
-function ledgerOf(script: string, instance = {}) {
+function ledgerOf(script: string) {
   const ledger = new Ledger();
   let ms = 0;
   const add = (line: object) => ledger.add(JSON.stringify({ ...line, ms: (ms += 1_000) }));
@@ -18,7 +18,7 @@ function ledgerOf(script: string, instance = {}) {
     else if (["stopping", "killed", "exited"].includes(word)) add({ kind: word, id });
     else if (["begin", "end", "result"].includes(word)) ledger.add(line);
     else {
-      add({ kind: "started", id, replica: id, token: "app", isPrevious: false, ...instance });
+      add({ kind: "started", id, replica: id, token: "app" });
       add({
         kind: "task",
         id: Number(id),
@@ -88,21 +88,6 @@ describe("the ledger's checks", () => {
   ] as const)("%s finds %i in: %s", (check, count, script) => {
     expect({ ...checks }[check](ledgerOf(script))).toHaveLength(count);
   });
-
-  it.each([
-    [0, "typescript-external", true, "event outages"],
-    [1, "typescript-external", false, "event outages"],
-    [1, "python", true, "event outages"],
-    [1, "typescript", true, "event timeouts"],
-    [1, "typescript", true, "event outages; later"],
-  ])(
-    "find %i losses of a new %s application (previous release: %s) after: %s",
-    (count, replica, isPrevious, events) => {
-      const ledger = ledgerOf(`${held("elect")}; ${events}; 1 end signaled`, { replica, isPrevious });
-
-      expect(checks.findLosses(ledger)).toHaveLength(count);
-    },
-  );
 });
 
 describe("the comparisons with the ledger", () => {
@@ -177,17 +162,21 @@ describe("findGrowth", () => {
   );
 
   it.each([
-    [120, 20, 0],
-    [120, 40, 1],
-    [600, 20, 1],
-  ])("a process of %i s that ends with %i more descriptors has %i findings", (length, extra, findings) => {
-    const samples = Array.from({ length }, (_, second) => ({
-      memoryMiB: 1,
-      threads: 1,
-      descriptors: second < length * 0.75 ? 20 : 20 + extra,
-      diskMiB: 1,
-    }));
+    ["previous go", 120, 20, 0],
+    ["previous go", 120, 40, 1],
+    ["previous go", 600, 20, 1],
+    ["go", 120, 20, 1],
+  ])(
+    "a %s process of %i s that ends with %i more descriptors has %i findings",
+    (name, length, extra, findings) => {
+      const samples = Array.from({ length }, (_, second) => ({
+        memoryMiB: 1,
+        threads: 1,
+        descriptors: second < length * 0.75 ? 20 : 20 + extra,
+        diskMiB: 1,
+      }));
 
-    expect(findGrowth(new Map([["go", samples]]))).toHaveLength(findings);
-  });
+      expect(findGrowth(new Map([[name, samples]]))).toHaveLength(findings);
+    },
+  );
 });

@@ -42,7 +42,6 @@ export type ControllerLine =
       readonly id: string;
       readonly replica: string;
       readonly token: string | undefined;
-      readonly isPrevious: boolean;
     }
   | { readonly kind: "stopping" | "killed" | "exited"; readonly id: string }
   | { readonly kind: "task"; readonly id: number; readonly instance: string; readonly spec: TaskSpec }
@@ -54,9 +53,6 @@ export interface Instance {
   readonly id: string;
   readonly replica: string;
   readonly token: string | undefined;
-  /** True if it uses the release that the run upgrades from. */
-  readonly isPrevious: boolean;
-  readonly started: Point;
   stopping?: Point;
   killed?: Point;
   exited?: Point;
@@ -136,7 +132,7 @@ export class Ledger {
       case "tick":
         break;
       case "started":
-        this.instances.set(line.id, { ...line, started: at });
+        this.instances.set(line.id, { ...line });
         break;
       case "stopping":
       case "killed":

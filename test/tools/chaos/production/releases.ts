@@ -1,6 +1,6 @@
 /** Installs release files as a user would, and builds the applications against them. */
 import { execFile } from "node:child_process";
-import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { cpSync, existsSync, mkdirSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { promisify } from "node:util";
 import { present } from "../../../../src/base/assert.ts";
@@ -10,7 +10,7 @@ import { root } from "../../../support/root.ts";
 import type { Build } from "../members.ts";
 
 /** The release that a run upgrades from. */
-export const previousCommit = "f73ec4b8";
+export const previousCommit = "24e910b4";
 export const languages = ["typescript", "python", "go", "java", "cli"] as const;
 export type Language = (typeof languages)[number];
 export const memoryLimitMiB = 512;
@@ -21,7 +21,6 @@ export interface Installation {
   readonly directory: string;
   readonly server: Build;
   readonly commands: Readonly<Record<Language | "crowd", readonly string[]>>;
-  readonly hasSchedules: boolean;
 }
 
 /** `release` is a commit, a folder of release files, or undefined for this checkout. */
@@ -35,7 +34,6 @@ export async function install(release: string | undefined, directory: string): P
         `a file ${pattern} in ${files}`,
       ),
     );
-  const isPrevious = release === previousCommit;
   mkdirSync(directory);
   for (const name of [
     "application.mjs",
@@ -44,10 +42,8 @@ export async function install(release: string | undefined, directory: string): P
     "Application.java",
     "shell.mjs",
     "crowd.go",
-  ]) {
-    const source = readFileSync(join(applications, name), "utf8");
-    writeFileSync(join(directory, name), isPrevious ? source.replace(/.* since 0\.6\.0$/gm, "") : source);
-  }
+  ])
+    cpSync(join(applications, name), join(directory, name));
   writeFileSync(join(directory, "package.json"), "{}");
   const module = "example.com/holdfast";
   writeFileSync(
@@ -59,12 +55,11 @@ export async function install(release: string | undefined, directory: string): P
   await run(directory, "python3", "-m", "zipfile", "-e", fileOf(/\.whl$/), ".");
   for (const source of ["application.go", "crowd.go"]) {
     await run(directory, "go", "build", "-trimpath", source);
-    if (!isPrevious) await run(directory, "go", "vet", "-trimpath", source);
+    if (release !== previousCommit) await run(directory, "go", "vet", "-trimpath", source);
   }
   await run(directory, "javac", "-Xlint:all", "-Werror", "-cp", classPath, "Application.java");
   return {
     directory,
-    hasSchedules: !isPrevious,
     server: {
       program: join(directory, "node_modules/holdfast/bin/holdfast.js"),
       // As under a service manager. Otherwise one snapshot process gets as much CPU time as all nodes together.

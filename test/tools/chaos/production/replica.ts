@@ -30,7 +30,7 @@ export class Replica {
   readonly options: ReplicaOptions;
   readonly #context: Context;
   #process: (Started & { readonly id: string; readonly tasks: Task[] }) | undefined;
-  #installation: Installation | undefined;
+  #isPrevious = false;
   #starts = 0;
 
   constructor(options: ReplicaOptions, context: Context) {
@@ -44,8 +44,9 @@ export class Replica {
     return languages.some((language) => language === this.options.client);
   }
 
-  get hasSchedules(): boolean {
-    return this.#installation?.hasSchedules === true;
+  /** True if its process uses the release that the run upgrades from. */
+  get isPrevious(): boolean {
+    return this.#isPrevious;
   }
 
   get pid(): number | undefined {
@@ -55,10 +56,9 @@ export class Replica {
   start(installation: Installation): void {
     const { site, file, report } = this.#context;
     const id = `${this.name}-${++this.#starts}`;
-    const isPrevious = installation === site.previous;
+    this.#isPrevious = installation === site.previous;
     const { command, environment, token } = this.#setUp(installation);
-    this.#installation = installation;
-    file.write({ kind: "started", id, replica: this.name, token, isPrevious });
+    file.write({ kind: "started", id, replica: this.name, token });
     // The crowd stands for many hosts, so it gets a whole share.
     const hosted = this.options.client === "crowd" ? ["setsid", ...command] : onOwnHost(command);
     const started = site.workspace.start(this.name, hosted, {

@@ -137,7 +137,7 @@ function sampleUsage({ site: { workspace, members, longLived, bridges }, replica
     if (current && !usage.series.get(key)?.push(current)) usage.series.set(key, [current]);
   };
   workspace.every(sampleEveryMs, () => {
-    for (const { name, pid } of replicas) sample(name, pid);
+    for (const { name, pid, isPrevious } of replicas) sample(isPrevious ? `previous ${name}` : name, pid);
     for (const bridge of bridges.values()) sample("bridge", bridge?.child.pid);
     for (const { id, node } of members.all) {
       sample(`node ${id}`, node.pid, id === longLived.id ? folderMiB(node.dataPath) : 0);

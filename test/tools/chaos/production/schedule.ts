@@ -108,14 +108,13 @@ export async function playSchedule(
   };
 
   await play(routine.backUp);
-  await pause(5_000);
+  await world.workload.startCrowd();
   await Promise.all(
     [routine.upgradeNodes, routine.renewCertificates, incidents.briefFault("slow-link")].map((event) =>
       play(event),
     ),
   );
   await Promise.all([play(routine.upgradeClients), play(routine.backUp)]);
-  await world.workload.startAfterUpgrade();
 
   const playInLane = availableParallelism() > 2 ? play : withSpacing(play);
   const players = lanes.map(({ events: all, pauseMs }, i) => {

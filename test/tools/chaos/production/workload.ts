@@ -60,11 +60,10 @@ export class Workload {
     }
     for (const name of [...jobs, alertedJob])
       void this.#repeat(name, 4_000, (random) => this.#runJob(name, random));
+    void this.#repeat(scheduledJob, 8_000, (random) => this.#runScheduled(random));
   }
 
-  /** Nodes of the previous release reject schedules, and lose a crowd's locks when they are short of CPU. */
-  async startAfterUpgrade(): Promise<void> {
-    void this.#repeat(scheduledJob, 8_000, (random) => this.#runScheduled(random));
+  async startCrowd(): Promise<void> {
     for (const crowd of this.#replicas.filter(({ options }) => options.client === "crowd"))
       for (let i = 0; i < crowdSize; i++) {
         void this.#repeat(`crowd ${i}`, 500, () => crowd.perform(role(`crowd/${i}`)));
@@ -104,8 +103,7 @@ export class Workload {
     const key = now.toISOString().replace(/[\d.]+Z/, "00Z");
     // A later start must clear the failure before the alert's delay ends.
     const mayFail = !this.isHealthy && now.getUTCSeconds() < 15;
-    const capable = this.#replicas.filter(({ hasSchedules }) => hasSchedules);
-    const runs = chooseHosts(capable, random).map((replica) => {
+    const runs = chooseHosts(this.#replicas, random).map((replica) => {
       const ending = mayFail ? random.pick(["succeed", "fail"] as const) : "succeed";
       const workMs = random.between(500, 4_000);
       return replica.perform({ form: "once", name: scheduledJob, key, isScheduled: true, workMs, ending });

@@ -7,7 +7,7 @@ import com.example.holdfast.HoldfastException;
 import com.example.holdfast.LockLostException;
 import com.example.holdfast.LockRequest;
 import com.example.holdfast.Resource;
-import com.example.holdfast.Schedule; // since 0.6.0
+import com.example.holdfast.Schedule;
 import java.io.BufferedReader;
 import java.io.IOException;
 import java.io.InputStreamReader;
@@ -104,7 +104,7 @@ final class Application {
     if (form.equals("elect")) {
       CLIENT.elect(name, id, this::work);
     } else if (form.equals("scheduled")) {
-      CLIENT.onceScheduled(request, Schedule.of("* * * * *", ZoneId.of("UTC")), this::work); // since 0.6.0
+      CLIENT.onceScheduled(request, Schedule.of("* * * * *", ZoneId.of("UTC")), this::work);
     } else if (form.equals("once")) {
       CLIENT.once(request.overdueAfter(Duration.ofSeconds(25)).maxHold(Duration.ofMillis(maxHoldMs)), key, this::work);
     } else {

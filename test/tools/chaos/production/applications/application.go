@@ -61,8 +61,7 @@ func (t task) perform(ctx context.Context) error {
 		_, err := client.Once(ctx, t.name, t.key, t.work, options...)
 		return err
 	case "scheduled":
-		var err error
-		_, err = client.OnceScheduled(ctx, t.name, holdfast.Schedule{Expression: "* * * * *", TimeZone: "UTC"}, t.work, options...) // since 0.6.0
+		_, err := client.OnceScheduled(ctx, t.name, holdfast.Schedule{Expression: "* * * * *", TimeZone: "UTC"}, t.work, options...)
 		return err
 	case "shared":
 		options = append(options, holdfast.Shared())
