@@ -66,6 +66,11 @@ export class Network {
     return this.#proxy("clients", target).address;
   }
 
+  /** The number of connections that clients have ever opened. */
+  get clientDials(): number {
+    return this.#ids.reduce((sum, id) => sum + this.#proxy("clients", id).accepted, 0);
+  }
+
   /** Applies a fault to the traffic from `from` to `to`. The name `clients` stands for all clients. */
   disturb(from: string, to: string, fault: Partial<Flow>): Undo {
     return this.#valve(from, to).apply(fault);

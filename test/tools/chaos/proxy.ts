@@ -73,6 +73,8 @@ export interface Proxy {
   readonly address: string;
   /** The number of open connections. */
   readonly connections: number;
+  /** The number of connections that it has ever accepted. */
+  readonly accepted: number;
   /**
    * While the target is down, the proxy also refuses connections. The exception is when the link to the
    * target is cut.
@@ -92,6 +94,7 @@ export async function createProxy(options: ProxyOptions): Promise<Proxy> {
 }
 
 class TcpProxy implements Proxy {
+  accepted = 0;
   readonly #options: ProxyOptions;
   readonly #server: Server;
   readonly #pairs = new Set<Pair>();
@@ -150,6 +153,7 @@ class TcpProxy implements Proxy {
   }
 
   #accept(socket: Socket): void {
+    this.accepted++;
     if (this.#isBlocked) return void socket.destroy();
     const pair: Pair = new Pair(socket, this.#options, () => this.#pairs.delete(pair));
     if (!pair.isOver) this.#pairs.add(pair);

@@ -2,6 +2,7 @@
 import {
   type Hold,
   isOfCrowd,
+  isOfGuest,
   isOutage,
   type Ledger,
   resumeMs,
@@ -16,7 +17,8 @@ export function findConflicts(ledger: Ledger): readonly string[] {
     // A killed command writes no end. If it is still running, it writes one later, which takes precedence.
     const others = (holders.get(task.name) ?? []).filter(
       (other) =>
-        ((other.end ?? other.task.result ?? other.task.instance.exited)?.line ?? Infinity) > begin.line,
+        ((other.end ?? other.working ?? other.task.result ?? other.task.instance.exited)?.line ?? Infinity) >
+        begin.line,
     );
     holders.set(task.name, [...others, hold]);
     const isAllowed =
@@ -58,7 +60,8 @@ export function findLosses(ledger: Ledger): readonly string[] {
     const loss = [...signals, ...(result?.code === "lock-lost" ? [result] : [])].find(
       ({ line, ms }) => line < (expectedFrom?.line ?? Infinity) && !ledger.explainsLoss(ms),
     );
-    return loss === undefined || ending === "hang"
+    const isPlanned = ending === "hang" || ending === "freeze" || ending === "fill-stderr";
+    return loss === undefined || isPlanned
       ? []
       : `${ledger.describe(task, loss)}: ${loss.detail || result?.detail}`;
   });
@@ -148,8 +151,12 @@ export function findErrors(ledger: Ledger): readonly string[] {
     if (!ledger.allows("outages", ms)) timeouts++;
     return [];
   });
-  const { size } = ledger.tasks;
+  const size = permanentTasksOf(ledger).length;
   return timeouts > timeoutShareMax * size ? [...errors, `${timeouts} of ${size} calls timed out`] : errors;
+}
+
+function permanentTasksOf({ tasks }: Ledger): readonly Task[] {
+  return [...tasks.values()].filter((task) => !isOfGuest(task));
 }
 
 /** In each healthy period, every replica gets a lock and every lock is used, so none has leaked. */
@@ -157,7 +164,7 @@ export function findStarvation(ledger: Ledger): readonly string[] {
   // The crowd only keeps its locks.
   const subjectsOf = (task: Task): readonly string[] =>
     isOfCrowd(task) ? [task.name] : [task.name, task.instance.replica];
-  const subjects = [...new Set([...ledger.tasks.values()].flatMap(subjectsOf))];
+  const subjects = [...new Set(permanentTasksOf(ledger).flatMap(subjectsOf))];
   const periods = [...ledger.events.values()].filter(({ name }) => name === "healthy");
   return periods.flatMap(({ fromMs, toMs }, i) => {
     const holds = ledger.holds.filter(

@@ -16,7 +16,7 @@ function ledgerOf(script: string) {
     else if (id === "event") add({ kind: "event", id: 0, name: ending ?? "fault", impact: word });
     else if (id === "healed") add({ kind: "event-ended", id: 0 });
     else if (["stopping", "killed", "exited"].includes(word)) add({ kind: word, id });
-    else if (["begin", "end", "result"].includes(word)) ledger.add(line);
+    else if (["begin", "working", "end", "result"].includes(word)) ledger.add(line);
     else {
       add({ kind: "started", id, replica: id, token: "app" });
       add({
@@ -53,6 +53,8 @@ describe("the ledger's checks", () => {
     ["findConflicts", 1, `event losses; ${held("elect")}; ${held("elect", 2)}`],
     ["findConflicts", 1, `${held("once")}; 1 exited; ${held("once", 2)}; 1 end finished`],
     ["findConflicts", 1, `${held("permit")}; ${held("permit", 2)}; ${held("permit", 3)}`],
+    ["findConflicts", 0, `${held("exclusive")}; 1 working; ${held("elect", 2)}; 1 result lock-lost`],
+    ["findConflicts", 1, `${held("exclusive")}; 1 working; ${held("elect", 2)}; 1 working`],
     ["findStaleFences", 0, `1 shared; ${held("shared", 2)}; 1 begin 1`],
     ["findStaleFences", 1, `1 shared; ${held("shared", 2)}; 1 begin 2`],
     ["findStaleFences", 1, `1 exclusive; ${held("shared", 2)}; 1 begin 1`],

@@ -1,7 +1,7 @@
 /** What an event can use, and how it is declared. */
 import type { Prng } from "../../../../src/base/prng.ts";
 import type { Impact, Ledger } from "./ledger.ts";
-import type { Replica } from "./replica.ts";
+import type { Replica, ReplicaOptions } from "./replica.ts";
 import type { Site } from "./site.ts";
 import type { Tenant } from "./tenant.ts";
 import type { Workload } from "./workload.ts";
@@ -13,6 +13,7 @@ export interface World {
   readonly workload: Workload;
   readonly tenant: Tenant;
   readonly violations: Readonly<Record<"events" | "missingAlerts" | "falseAlerts", string[]>>;
+  createReplica(options: ReplicaOptions): Replica;
 }
 
 export interface ScheduledEvent {

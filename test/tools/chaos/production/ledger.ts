@@ -22,8 +22,8 @@ export interface TaskSpec {
   readonly key?: string;
   /** The client gets a schedule instead of the key, and the cluster must compute the same key. */
   readonly isScheduled?: boolean;
-  /** A job that hangs exceeds its maximum hold time. */
-  readonly ending?: "succeed" | "fail" | "hang";
+  /** A job that hangs exceeds its maximum hold time. The last two are for the CLI (stalled-runs.ts). */
+  readonly ending?: "succeed" | "fail" | "hang" | "freeze" | "fill-stderr";
 }
 
 /** The worst that an event may cause. Each level includes those before it. */
@@ -71,6 +71,8 @@ export interface Hold {
   readonly task: Task;
   readonly fence: number;
   readonly begin: Point;
+  /** The last sign of life of a command that expects to be killed. */
+  working?: Point;
   /** The state is `finished`, `failed` or `signaled`. */
   end?: Point & { readonly state: string; readonly detail: string };
 }
@@ -90,9 +92,13 @@ export const survivedMs = 11_000;
 export const resumeMs = 12_000;
 export const semaphoreCapacity = 2;
 
-/** The crowd's locks are outside the prefix whose history is compared. */
+/** The locks of the crowd and of guests are outside the prefix whose history is compared. */
 export function isOfCrowd({ instance }: Task): boolean {
-  return instance.replica === "crowd";
+  return instance.token === "crowd";
+}
+
+export function isOfGuest({ instance }: Task): boolean {
+  return instance.replica.startsWith("guest-");
 }
 
 export class Ledger {
@@ -116,6 +122,8 @@ export class Ledger {
       const hold = { task, fence: Number(value), begin: at };
       task.holds.push(hold);
       this.holds.push(hold);
+    } else if (verb === "working") {
+      present(task.holds.at(-1), `the hold of "${line}"`).working = at;
     } else if (verb === "end") {
       // A shell that is signaled as it starts has begun nothing.
       const hold = task.holds.at(-1);

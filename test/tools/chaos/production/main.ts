@@ -66,7 +66,7 @@ function missingPrerequisites(): readonly string[] {
   return [
     ...(process.platform === "linux" ? [] : ["it needs Linux"]),
     ...missingLanguages(),
-    ...(["nginx", "prometheus"] as const).flatMap((name) =>
+    ...(["haproxy", "nginx", "prometheus"] as const).flatMap((name) =>
       find(name) ? [] : `\`${name}\` is not installed`,
     ),
     ...(find("python3") ? [] : ["the system's Python lacks kazoo, redis or tooz"]),

@@ -64,9 +64,7 @@ export async function install(release: string | undefined, directory: string): P
       program: join(directory, "node_modules/holdfast/bin/holdfast.js"),
       // As under a service manager. Otherwise one snapshot process gets as much CPU time as all nodes together.
       hasOwnSession: true,
-      // What Node.js derives from a container's limit.
-      nodeOptions: [`--max-old-space-size=${memoryLimitMiB / 2}`],
-      environment: { HOLDFAST_NODE_MEMORY_BYTES: String(memoryLimitMiB << 20) },
+      ...memoryOptions(memoryLimitMiB),
     },
     commands: {
       typescript: [process.execPath, "application.mjs"],
@@ -84,6 +82,14 @@ export async function install(release: string | undefined, directory: string): P
       ],
       cli: [process.execPath, "shell.mjs"],
     },
+  };
+}
+
+export function memoryOptions(limitMiB: number): Pick<Build, "nodeOptions" | "environment"> {
+  return {
+    // What Node.js derives from a container's limit.
+    nodeOptions: [`--max-old-space-size=${limitMiB / 2}`],
+    environment: { HOLDFAST_NODE_MEMORY_BYTES: String(limitMiB * 2 ** 20) },
   };
 }
 

@@ -14,6 +14,8 @@ export interface ReplicaOptions {
   readonly isExternal: boolean;
   /** After the upgrade, no event restarts it. */
   readonly isLongLived: boolean;
+  /** For a replica that lives only during one event (guests.ts). Its environment overrides the crowd's. */
+  readonly guest?: { readonly name: string; readonly environment: Readonly<Record<string, string>> };
 }
 
 interface Context {
@@ -34,7 +36,7 @@ export class Replica {
   #starts = 0;
 
   constructor(options: ReplicaOptions, context: Context) {
-    this.name = `${options.client}${options.isExternal ? "-external" : ""}`;
+    this.name = options.guest?.name ?? `${options.client}${options.isExternal ? "-external" : ""}`;
     this.options = options;
     this.#context = context;
   }
@@ -77,7 +79,7 @@ export class Replica {
 
   #setUp({ commands }: Installation) {
     const { site } = this.#context;
-    const { client, isExternal } = this.options;
+    const { client, isExternal, guest } = this.options;
     if (client === "redis" || client === "zookeeper") {
       const addresses = client === "redis" ? site.addresses : site.bridges.keys();
       const command = [
@@ -92,8 +94,10 @@ export class Replica {
         token: client === "redis" ? undefined : client,
       };
     }
-    if (client === "crowd")
-      return { command: commands.crowd, environment: credentials(site, "crowd.token"), token: client };
+    if (client === "crowd" || guest !== undefined) {
+      const environment = { ...credentials(site, "crowd.token"), ...guest?.environment };
+      return { command: commands[client], environment, token: "crowd" };
+    }
     const hasTokenFunction = !isExternal && client !== "cli";
     const environment = {
       HOLDFAST_ENDPOINTS: site.nginxUrl,
@@ -105,7 +109,13 @@ export class Replica {
 
   /** Resolves when the task has a result or its process has exited. Does nothing while no process runs. */
   async perform(spec: TaskSpec): Promise<void> {
-    if (this.#process === undefined) return;
+    const task = this.send(spec);
+    if (task !== undefined) await within(Infinity, () => task.result ?? task.instance.exited);
+  }
+
+  /** Returns undefined while no process runs. */
+  send(spec: TaskSpec): Task | undefined {
+    if (this.#process === undefined) return undefined;
     const { file } = this.#context;
     const id = file.ledger.tasks.size + 1;
     file.write({ kind: "task", id, instance: this.#process.id, spec });
@@ -115,7 +125,7 @@ export class Replica {
     const form = spec.isScheduled ? "scheduled" : spec.form;
     const maxHoldMs = ending === "hang" ? 2_000 : 600_000;
     this.#process.child.stdin?.write(`${id} ${form} ${name} ${key} ${workMs} ${maxHoldMs} ${ending}\n`);
-    await within(Infinity, () => task.result ?? task.instance.exited);
+    return task;
   }
 
   /** Sends SIGTERM. With `isDrained`, first waits for all tasks but elections. */

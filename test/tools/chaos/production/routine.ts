@@ -2,7 +2,7 @@
 import { rm } from "node:fs/promises";
 import { present } from "../../../../src/base/assert.ts";
 import { pause } from "../../../support/wait.ts";
-import { startLimitMs } from "../members.ts";
+import { type Build, type Member, startLimitMs } from "../members.ts";
 import { shuffled } from "../schedule.ts";
 import type { ScheduledEvent } from "./events.ts";
 import { jwtLifetimeMs } from "./issuer.ts";
@@ -14,15 +14,19 @@ export async function checkReady({ members }: Site): Promise<void> {
   if (unready.length > 0) throw new Error(`not ready: ${unready.map(({ id }) => id).join(", ")}`);
 }
 
+export async function restartWith(site: Site, member: Member, build: Build): Promise<void> {
+  if (!(await member.terminate())) throw new Error(`${member.id} ignored SIGTERM`);
+  member.build = build;
+  member.start();
+  await checkReady(site);
+}
+
 export const upgradeNodes: ScheduledEvent = {
   name: "upgrade-nodes",
   impact: "none",
   async run({ site }, random) {
     for (const member of shuffled(site.members.all, random)) {
-      if (!(await member.terminate())) throw new Error(`${member.id} ignored SIGTERM`);
-      member.build = site.candidate.server;
-      member.start();
-      await checkReady(site);
+      await restartWith(site, member, site.candidate.server);
       await pause(random.between(2_000, 4_000));
     }
   },

@@ -64,9 +64,10 @@ export async function runProfile({
 
   const violations: World["violations"] = { events: [], missingAlerts: [], falseAlerts: [] };
   const report = (text: string): void => void violations.events.push(text);
-  const replicas = planReplicas(seed).map((options) => new Replica(options, { site, file, report }));
+  const createReplica = (options: ReplicaOptions): Replica => new Replica(options, { site, file, report });
+  const replicas = planReplicas(seed).map(createReplica);
   const [workload, tenant] = [new Workload(seed, replicas), new Tenant(site)];
-  const world: World = { site, ledger: file.ledger, replicas, workload, tenant, violations };
+  const world: World = { site, ledger: file.ledger, replicas, workload, tenant, violations, createReplica };
   for (const replica of replicas) replica.start(replica.options.client === "crowd" ? candidate : previous);
   workload.start();
   // One connection cannot reach the limit of pending requests.

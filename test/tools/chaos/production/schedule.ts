@@ -1,12 +1,14 @@
 /**
  * Plays the events. The lanes run concurrently, each repeating its events in a seeded order. All events that take
- * a member out share one lane, so only an outage ever affects two members.
+ * a member out share one lane, so only an outage ever affects two members. The events with guests are in that
+ * lane too, so that their load does not add up.
  */
 import { availableParallelism } from "node:os";
 import { createPrng, type Prng } from "../../../../src/base/prng.ts";
 import { pause } from "../../../support/wait.ts";
 import { shuffled } from "../schedule.ts";
 import type { ScheduledEvent, World } from "./events.ts";
+import { fleetStart, hungBackend } from "./fleets.ts";
 import * as incidents from "./incidents.ts";
 import { isOutage, resumeMs } from "./ledger.ts";
 import type { LedgerFile } from "./ledger-file.ts";
@@ -15,6 +17,7 @@ import { alertsSettleMs } from "./prometheus.ts";
 import * as routine from "./routine.ts";
 import * as shortages from "./shortages.ts";
 import { withSpacing } from "./spacing.ts";
+import { frozenRun, stalledLogReader } from "./stalled-runs.ts";
 
 const lanes: readonly { readonly events: readonly ScheduledEvent[]; readonly pauseMs: number }[] = [
   {
@@ -25,9 +28,10 @@ const lanes: readonly { readonly events: readonly ScheduledEvent[]; readonly pau
       incidents.flood,
       shortages.throttledFailover,
       shortages.memoryFull,
+      shortages.unequalMembers,
     ]
       .map(thenReady)
-      .concat(outages),
+      .concat(outages, fleetStart, hungBackend, frozenRun, stalledLogReader),
     pauseMs: 4_000,
   },
   {

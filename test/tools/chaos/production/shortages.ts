@@ -1,11 +1,12 @@
-/** Events in which all nodes are short of CPU time, disk speed or memory. None may cost a lock. */
+/** Events in which the nodes are short of CPU time, disk speed or memory. None may cost a lock. */
 import { rmSync, writeFileSync } from "node:fs";
 import { pause } from "../../../support/wait.ts";
 import { type Member, sharedDiskDelayPath } from "../members.ts";
 import type { ScheduledEvent } from "./events.ts";
 import { briefFault, killAll, untilAlert } from "./incidents.ts";
 import { ttlMs } from "./ledger.ts";
-import { checkReady } from "./routine.ts";
+import { memoryLimitMiB, memoryOptions } from "./releases.ts";
+import { checkReady, restartWith } from "./routine.ts";
 import type { Site } from "./site.ts";
 import { leak } from "./tenant.ts";
 
@@ -62,7 +63,28 @@ export const memoryFull: ScheduledEvent = {
       await checkReady(site);
       return `${claims} leaked locks`;
     } finally {
-      await site.admin("session", "kill", "--of-token", "leaker", "--reason", "leak", "--holder-is-gone");
+      await endLeak(site);
     }
   },
 };
+
+/** The leader has four times the memory of the others, and must stop a leak at what they can store. */
+export const unequalMembers: ScheduledEvent = {
+  name: "unequal-members",
+  impact: "timeouts",
+  async run({ site }, random) {
+    const { members, longLived, candidate, admin } = site;
+    const large = random.pick(members.all.filter((member) => member !== longLived));
+    try {
+      await restartWith(site, large, { ...candidate.server, ...memoryOptions(4 * memoryLimitMiB) });
+      if ((await members.leader()) !== large) await admin("cluster", "transfer-leadership", "--to", large.id);
+      return `${large.id}, ${await leak(site).finally(() => endLeak(site))} leaked locks`;
+    } finally {
+      await restartWith(site, large, candidate.server);
+    }
+  },
+};
+
+function endLeak({ admin }: Site): Promise<string> {
+  return admin("session", "kill", "--of-token", "leaker", "--reason", "leak", "--holder-is-gone");
+}

@@ -1,10 +1,12 @@
 /**
  * Keeps deploys away from the moments at which a lease has no time to spare: just before an outage, and the recovery
  * from a short one. A deploy saturates two cores, which delays keepalives on all simulated hosts (README.md).
+ * So does the start of a fleet, which therefore overlaps no deploy.
  */
 import type { Prng } from "../../../../src/base/prng.ts";
 import { pause } from "../../../support/wait.ts";
 import type { ScheduledEvent } from "./events.ts";
+import { fleetStart, hungBackend } from "./fleets.ts";
 import { outages } from "./outages.ts";
 import { deploy } from "./routine.ts";
 
@@ -13,11 +15,12 @@ type Play = (event: ScheduledEvent, random: Prng) => Promise<void>;
 
 /** Time for new processes to connect, and for every lease to be renewed. */
 const settleMs = 5_000;
+const spaced = [deploy, fleetStart, hungBackend, ...outages];
 
 export function withSpacing(play: Play): Play {
   let previous = Promise.resolve();
   return (event, random) => {
-    if (event !== deploy && !outages.includes(event)) return play(event, random);
+    if (!spaced.includes(event)) return play(event, random);
     const started = event === deploy ? previous : previous.then(() => pause(settleMs));
     const ended = started.then(() => play(event, random));
     // Applications must also shut down and start without a quorum, so a long outage delays no deploy.

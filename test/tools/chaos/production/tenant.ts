@@ -53,12 +53,14 @@ export class Tenant {
   }
 }
 
+/** A budget of 512 MiB allows about 6,000. */
+const leakedMax = 10_000;
+
 /** Takes locks and never releases them, until the memory budget rejects more. Returns how many it requested. */
 export async function leak(site: Site): Promise<number> {
   const metadata = { order: "x".repeat(3_500) };
   let count = 0;
-  // Several times what the budget allows.
-  for (let sessions = 0; sessions < 20; sessions++) {
+  for (let sessions = 0; sessions < 20 && count < leakedMax; sessions++) {
     const connection = new Connection(site, (await site.members.leader()).node.endpoint, "leaker");
     const sessionId = randomUUID();
     await connection.post(["/v1/sessions"], { sessionId, ttlMs: 600_000 });

@@ -120,7 +120,7 @@ function chooseHosts(replicas: readonly Replica[], random: Prng): readonly Repli
 }
 
 /** Held until the shutdown, so that no lost session goes unnoticed. */
-function role(name: string): TaskSpec {
+export function role(name: string): TaskSpec {
   return { form: "elect", name, workMs: 86_400_000, isRole: true };
 }
 

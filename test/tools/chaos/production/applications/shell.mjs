@@ -2,9 +2,12 @@
 import { spawn } from "node:child_process";
 import { createInterface } from "node:readline";
 
+// Filling stderr takes a second writer: a paused stream still reads once, which frees too little to wake the first.
 const script = `
   trap 'sleep 0.2; echo "$1 end signaled"; exit 0' TERM
   echo "$1 begin $HOLDFAST_FENCE"
+  if [ "$3" = fill-stderr ]; then seq 200000 >&2 & { sleep 1; seq 200000 >&2; } & fi
+  while [ "$3" = fill-stderr ] || [ "$3" = freeze ]; do echo "$1 working"; sleep 0.2 & wait $!; done
   sleep "$2" & wait $! || sleep 1
   if [ "$3" = fail ]; then echo "$1 end failed"; exit 1; fi
   trap '' TERM
@@ -29,11 +32,16 @@ createInterface({ input: process.stdin }).on("line", (line) => {
   if (form === "once") args.push("--once", key, "--max-hold", `${maxHoldMs}ms`);
   if (form === "once") args.push("--overdue-after", "25s", "--leftovers", "terminate");
   if (form === "scheduled") args.push("--schedule", "* * * * *", "--time-zone", "UTC", "--ttl", "15s");
+  if (ending === "fill-stderr") args.push("--max-hold", "10s");
   args.push("--", "sh", "-c", script, "sh", id, String(workMs / 1_000), ending);
   const child = spawn("node_modules/.bin/holdfast", args, { stdio: ["ignore", "inherit", "pipe"] });
   if (form === "elect") campaigns.add(child);
   let stderr = "";
   child.stderr.on("data", (text) => (stderr += text));
+  if (ending === "fill-stderr") {
+    child.stderr.pause();
+    process.once("SIGUSR2", () => child.stderr.resume());
+  }
   child.on("close", (code, signal) => {
     campaigns.delete(child);
     console.log(

@@ -1,0 +1,48 @@
+/**
+ * A guest is a replica that lives only during one event. It uses the candidate and the crowd's access token, and writes
+ * to the ledger, whose checks find its conflicts and losses.
+ */
+import { present } from "../../../../src/base/assert.ts";
+import type { World } from "./events.ts";
+import type { Task, TaskSpec } from "./ledger.ts";
+import { within } from "./workspace.ts";
+
+export interface Guest {
+  /** Unique to this guest, for the names of its locks. */
+  readonly prefix: string;
+  readonly pid: number;
+  send(spec: TaskSpec): Task;
+}
+
+export async function withGuest<T>(
+  { site, ledger, createReplica }: World,
+  {
+    client,
+    environment = {},
+  }: { readonly client: "crowd" | "cli"; readonly environment?: Readonly<Record<string, string>> },
+  use: (guest: Guest) => Promise<T>,
+): Promise<T> {
+  const name = `guest-${client}-${ledger.instances.size}`;
+  const replica = createReplica({
+    client,
+    isExternal: false,
+    isLongLived: false,
+    guest: { name, environment },
+  });
+  replica.start(site.candidate);
+  try {
+    return await use({
+      prefix: `crowd/${name}/`,
+      pid: present(replica.pid, `the process of ${name}`),
+      send: (spec) => present(replica.send(spec), `the process of ${name}`),
+    });
+  } finally {
+    await replica.stop({ isDrained: false });
+  }
+}
+
+export async function checkGranted(tasks: readonly Task[], limitMs: number): Promise<void> {
+  const waiting = (): number => tasks.filter(({ holds }) => holds.length === 0).length;
+  if (!(await within(limitMs, () => waiting() === 0)))
+    throw new Error(`${waiting()} of ${tasks.length} clients got no lock within ${limitMs} ms`);
+}
