@@ -4,7 +4,7 @@
  */
 import { createHash } from "node:crypto";
 import { lockNameErrorOf } from "../../api/names.ts";
-import { parseObject } from "../../clients/typescript/values/index.ts";
+import { parseObject } from "../../base/json.ts";
 import { fileNameOf } from "./state-folder.ts";
 
 /** The backend's description of a run: `ID`, `Who`, `Operation` and so on. */

@@ -3,8 +3,8 @@
  * Cursor and VS Code send the same fields under slightly different names. Read-only tools are filtered out
  * here, because VS Code calls a hook for every tool regardless of configuration.
  */
+import { isObject, parseObject } from "../../base/json.ts";
 import { agentName } from "./agent-names.ts";
-import { isObject } from "./rpc.ts";
 
 /** `name` is the agent's or subagent's name, as known to the tools of `holdfast mcp`. */
 export type HookEvent =
@@ -32,8 +32,8 @@ const locking = /(?:^|[_:])(?:take|wait_for|release)_lock$/;
 
 /** Returns undefined if the string is not a hook event. */
 export function parseHookEvent(text: string): HookEvent | undefined {
-  const event = tryParseJson(text.replace(/^\uFEFF/, ""));
-  if (!isObject(event)) return undefined;
+  const event = parseObject(text.replace(/^\uFEFF/, ""));
+  if (event === undefined) return undefined;
   const first = (...names: readonly string[]): string =>
     String(names.map((name) => event[name]).find((value) => typeof value === "string" && value !== "") ?? "");
   const eventName = first("hook_event_name", "hookEventName");
@@ -62,14 +62,6 @@ const passiveTasks: ReadonlySet<unknown> = new Set(["shell", "monitor", "MCP tas
  */
 function hasSubagents(tasks: unknown): boolean {
   return Array.isArray(tasks) && tasks.some((task) => isObject(task) && !passiveTasks.has(task["type"]));
-}
-
-function tryParseJson(text: string): unknown {
-  try {
-    return JSON.parse(text);
-  } catch {
-    return undefined;
-  }
 }
 
 const pathNames = /^(?:(?:file_?|notebook_?)?path|files)$/i;

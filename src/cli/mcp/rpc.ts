@@ -3,6 +3,7 @@
  * request is aborted and gets no response. Contains no method-specific logic.
  */
 import { errorMessageOf } from "../../base/error-message.ts";
+import { isObject } from "../../base/json.ts";
 
 /**
  * An error response for an invalid request. Any other error thrown by a handler is reported as an internal
@@ -151,8 +152,4 @@ function failure(id: Id | null, code: number, message: string, data?: Params): R
 
 function isId(value: unknown): value is Id {
   return typeof value === "string" || typeof value === "number";
-}
-
-export function isObject(value: unknown): value is Params {
-  return typeof value === "object" && value !== null && !Array.isArray(value);
 }

@@ -3,9 +3,10 @@
  * `initialize`. From 2026-07-28 on, every request specifies its version. Both styles are supported
  * concurrently.
  */
+import { isObject } from "../../base/json.ts";
 import type { LostHolding } from "./holdings.ts";
 import { agentNameMax, formatLostLocks } from "./messages.ts";
-import { errorCodes, isObject, type Params, Rpc, RpcError } from "./rpc.ts";
+import { errorCodes, type Params, Rpc, RpcError } from "./rpc.ts";
 import { type Agent, callTool, isTool, toolList } from "./tools.ts";
 
 /** Versions negotiated with `initialize`, newest first. */

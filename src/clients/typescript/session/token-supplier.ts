@@ -4,11 +4,11 @@
  * timer, and a session's keepalives keep its token fresh.
  */
 import { errorMessageOf } from "../../../base/error-message.ts";
+import { parseObject } from "../../../base/json.ts";
 import { checkedToken, type TokenSource } from "../transport/credentials.ts";
 import { type ClientHost, machineHost } from "../transport/host.ts";
 import { TokenFallback } from "../transport/token-fallback.ts";
 import { UnavailableError } from "../values/errors.ts";
-import { parseObject } from "../values/responses.ts";
 import { warnOnce } from "../values/warn-once.ts";
 
 const callMsMax = 10_000;

@@ -1,7 +1,8 @@
 /** Classifies what one endpoint returned: a node's response, a redirect, or a failure. Does no I/O. */
 import { clusterHeader } from "../../../api/frames.ts";
 import type { ClusterView } from "../../../api/types.ts";
-import { type ApiResponse, parseObject, parseProblem, problemOf, viewOf } from "../values/responses.ts";
+import { parseObject } from "../../../base/json.ts";
+import { type ApiResponse, parseProblem, problemOf, viewOf } from "../values/responses.ts";
 import type { ClientHttpResponse, HttpFailure } from "./http-types.ts";
 
 export type TryResult = Responder &

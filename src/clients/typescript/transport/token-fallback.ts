@@ -3,7 +3,8 @@
  * before the nodes have fetched it, and the previous JWT is usually still valid.
  */
 
-import { parseObject, parseProblem } from "../values/responses.ts";
+import { parseObject } from "../../../base/json.ts";
+import { parseProblem } from "../values/responses.ts";
 import { monotonicMs } from "./host-clock.ts";
 import type { ClientHttpResponse } from "./http-types.ts";
 

@@ -26,7 +26,6 @@ export {
   isInvalidField,
   type PartialProblem,
   parseClaim,
-  parseObject,
   parseProblem,
   problemOf,
   type RawResponse,

@@ -11,6 +11,7 @@ import type {
   ProblemView,
   WaitingClaimView,
 } from "../../../api/types.ts";
+import { parseObject } from "../../../base/json.ts";
 
 export interface RawResponse {
   readonly status: number;
@@ -70,16 +71,6 @@ export function parseClaim(response: RawResponse): ClaimResponse {
       return { kind: "ended", claim };
     default:
       return { kind: "rejected", status: response.status, problem: response.body };
-  }
-}
-
-/** Parses a JSON object. Returns undefined for any other input. */
-export function parseObject(text: string): object | undefined {
-  try {
-    const value: unknown = JSON.parse(text);
-    return typeof value === "object" && value !== null && !Array.isArray(value) ? value : undefined;
-  } catch {
-    return undefined;
   }
 }
 
