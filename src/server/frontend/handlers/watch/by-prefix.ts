@@ -9,9 +9,12 @@ export class ByPrefix<T> extends SetMap<string, T> {
   take(names: Iterable<string>): readonly T[] {
     if (this.size === 0) return [];
     const sorted = [...new Set(names)].sort();
-    const matches = (prefix: string): boolean =>
-      sorted[partitionPoint(sorted, (name) => name < prefix)]?.startsWith(prefix) === true;
-    return [...this.sets.keys()].filter(matches).flatMap((prefix) => this.removeAll(prefix));
+    const taken: T[] = [];
+    for (const prefix of this.sets.keys()) {
+      if (sorted[partitionPoint(sorted, (name) => name < prefix)]?.startsWith(prefix) !== true) continue;
+      for (const item of this.removeAll(prefix)) taken.push(item);
+    }
+    return taken;
   }
 
   /** Removes and returns all items. */
