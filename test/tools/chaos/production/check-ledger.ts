@@ -2,7 +2,7 @@
 import {
   type Hold,
   isOfCrowd,
-  isOfGuest,
+  isOfTemporaryReplica,
   isOutage,
   type Ledger,
   resumeMs,
@@ -156,7 +156,7 @@ export function findErrors(ledger: Ledger): readonly string[] {
 }
 
 function permanentTasksOf({ tasks }: Ledger): readonly Task[] {
-  return [...tasks.values()].filter((task) => !isOfGuest(task));
+  return [...tasks.values()].filter((task) => !isOfTemporaryReplica(task));
 }
 
 /** In each healthy period, every replica gets a lock and every lock is used, so none has leaked. */

@@ -2,8 +2,8 @@
 import { pause } from "../../../support/wait.ts";
 import { startBalancer } from "./balancer.ts";
 import type { ScheduledEvent } from "./events.ts";
-import { checkGranted, type Guest, withGuest } from "./guests.ts";
 import { type Task, ttlMs } from "./ledger.ts";
+import { checkGranted, type TemporaryReplica, withTemporaryReplica } from "./temporary-replicas.ts";
 import { role } from "./workload.ts";
 
 /** One for each node. A fast host can serve a fleet that opens far more, so the grants alone prove little. */
@@ -13,10 +13,10 @@ export const fleetStart: ScheduledEvent = {
   name: "fleet-start",
   impact: "timeouts",
   run: (world) =>
-    withGuest(world, { client: "crowd" }, async (guest) => {
+    withTemporaryReplica(world, { client: "crowd" }, async (replica) => {
       const { network } = world.site.members;
       const [size, dialsBefore, fromMs] = [300, network.clientDials, Date.now()];
-      await startFleet(guest, { size, perSecond: 100 });
+      await startFleet(replica, { size, perSecond: 100 });
       const dials = network.clientDials - dialsBefore;
       const detail = `${size} clients needed ${Date.now() - fromMs} ms and ${dials} connections`;
       await pause(ttlMs);
@@ -30,9 +30,9 @@ export const hungBackend: ScheduledEvent = {
   impact: "none",
   async run(world, random) {
     const { environment, backends, stop } = await startBalancer(world.site);
-    await withGuest(world, { client: "crowd", environment }, async (guest) => {
+    await withTemporaryReplica(world, { client: "crowd", environment }, async (replica) => {
       // About one client in 27 uses the hung backend, and is sent there twice more.
-      await startFleet(guest, { size: 100, perSecond: 20 });
+      await startFleet(replica, { size: 100, perSecond: 20 });
       await pause(ttlMs / 3);
       const { child } = random.pick(backends);
       child.kill("SIGSTOP");
@@ -43,7 +43,7 @@ export const hungBackend: ScheduledEvent = {
 };
 
 async function startFleet(
-  { prefix, send }: Guest,
+  { prefix, send }: TemporaryReplica,
   { size, perSecond }: { readonly size: number; readonly perSecond: number },
 ): Promise<void> {
   const tasks: Task[] = [];

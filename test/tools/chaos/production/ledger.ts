@@ -92,13 +92,13 @@ export const survivedMs = 11_000;
 export const resumeMs = 12_000;
 export const semaphoreCapacity = 2;
 
-/** The locks of the crowd and of guests are outside the prefix whose history is compared. */
+/** The locks of the crowd and of temporary replicas are outside the prefix whose history is compared. */
 export function isOfCrowd({ instance }: Task): boolean {
   return instance.token === "crowd";
 }
 
-export function isOfGuest({ instance }: Task): boolean {
-  return instance.replica.startsWith("guest-");
+export function isOfTemporaryReplica({ instance }: Task): boolean {
+  return instance.replica.startsWith("temporary-");
 }
 
 export class Ledger {

@@ -14,8 +14,8 @@ export interface ReplicaOptions {
   readonly isExternal: boolean;
   /** After the upgrade, no event restarts it. */
   readonly isLongLived: boolean;
-  /** For a replica that lives only during one event (guests.ts). Its environment overrides the crowd's. */
-  readonly guest?: { readonly name: string; readonly environment: Readonly<Record<string, string>> };
+  /** For a replica that lives only during one event (temporary-replicas.ts). Its environment overrides the crowd's. */
+  readonly temporary?: { readonly name: string; readonly environment: Readonly<Record<string, string>> };
 }
 
 interface Context {
@@ -36,7 +36,7 @@ export class Replica {
   #starts = 0;
 
   constructor(options: ReplicaOptions, context: Context) {
-    this.name = options.guest?.name ?? `${options.client}${options.isExternal ? "-external" : ""}`;
+    this.name = options.temporary?.name ?? `${options.client}${options.isExternal ? "-external" : ""}`;
     this.options = options;
     this.#context = context;
   }
@@ -79,7 +79,7 @@ export class Replica {
 
   #setUp({ commands }: Installation) {
     const { site } = this.#context;
-    const { client, isExternal, guest } = this.options;
+    const { client, isExternal, temporary } = this.options;
     if (client === "redis" || client === "zookeeper") {
       const addresses = client === "redis" ? site.addresses : site.bridges.keys();
       const command = [
@@ -94,8 +94,8 @@ export class Replica {
         token: client === "redis" ? undefined : client,
       };
     }
-    if (client === "crowd" || guest !== undefined) {
-      const environment = { ...credentials(site, "crowd.token"), ...guest?.environment };
+    if (client === "crowd" || temporary !== undefined) {
+      const environment = { ...credentials(site, "crowd.token"), ...temporary?.environment };
       return { command: commands[client], environment, token: "crowd" };
     }
     const hasTokenFunction = !isExternal && client !== "cli";

@@ -1,6 +1,6 @@
 /**
  * Plays the events. The lanes run concurrently, each repeating its events in a seeded order. All events that take
- * a member out share one lane, so only an outage ever affects two members. The events with guests are in that
+ * a member out share one lane, so only an outage ever affects two members. The events with temporary replicas are in that
  * lane too, so that their load does not add up.
  */
 import { availableParallelism } from "node:os";

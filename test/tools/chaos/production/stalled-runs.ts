@@ -6,8 +6,8 @@ import { present } from "../../../../src/base/assert.ts";
 import { pause } from "../../../support/wait.ts";
 import { processTreeOf } from "../../bench/processes.ts";
 import type { ScheduledEvent, World } from "./events.ts";
-import { checkGranted, type Guest, withGuest } from "./guests.ts";
 import { type Task, ttlMs } from "./ledger.ts";
+import { checkGranted, type TemporaryReplica, withTemporaryReplica } from "./temporary-replicas.ts";
 import { role } from "./workload.ts";
 import { within } from "./workspace.ts";
 
@@ -15,7 +15,7 @@ export const frozenRun: ScheduledEvent = {
   name: "frozen-run",
   impact: "none",
   run: (world, random) =>
-    withGuest(world, { client: "cli" }, async (shell) => {
+    withTemporaryReplica(world, { client: "cli" }, async (shell) => {
       const task = await startRun(shell, "freeze");
       await pause(random.between(1_000, 5_000));
       const pid = present(processTreeOf(shell.pid)[1], "the run's process");
@@ -30,21 +30,21 @@ export const stalledLogReader: ScheduledEvent = {
   name: "stalled-log-reader",
   impact: "none",
   run: (world) =>
-    withGuest(world, { client: "cli" }, async (shell) => {
+    withTemporaryReplica(world, { client: "cli" }, async (shell) => {
       const task = await startRun(shell, "fill-stderr");
       await takeOver(world, task).finally(() => process.kill(shell.pid, "SIGUSR2"));
       await checkLossReported(task);
     }),
 };
 
-async function startRun({ prefix, send }: Guest, ending: "freeze" | "fill-stderr"): Promise<Task> {
+async function startRun({ prefix, send }: TemporaryReplica, ending: "freeze" | "fill-stderr"): Promise<Task> {
   const task = send({ form: "exclusive", name: `${prefix}run`, workMs: 0, ending });
   await checkGranted([task], 2 * ttlMs);
   return task;
 }
 
 function takeOver(world: World, { name }: Task): Promise<void> {
-  return withGuest(world, { client: "crowd" }, async ({ send }) => {
+  return withTemporaryReplica(world, { client: "crowd" }, async ({ send }) => {
     // A TTL and a lock-delay, which a new leader would start again.
     await checkGranted([send(role(name))], 3 * ttlMs);
     // A command that has survived writes to the ledger meanwhile.

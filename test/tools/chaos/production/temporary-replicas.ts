@@ -1,5 +1,5 @@
 /**
- * A guest is a replica that lives only during one event. It uses the candidate and the crowd's access token, and writes
+ * A temporary replica lives only during one event. It uses the candidate and the crowd's access token, and writes
  * to the ledger, whose checks find its conflicts and losses.
  */
 import { present } from "../../../../src/base/assert.ts";
@@ -7,27 +7,27 @@ import type { World } from "./events.ts";
 import type { Task, TaskSpec } from "./ledger.ts";
 import { within } from "./workspace.ts";
 
-export interface Guest {
-  /** Unique to this guest, for the names of its locks. */
+export interface TemporaryReplica {
+  /** Unique to this replica, for the names of its locks. */
   readonly prefix: string;
   readonly pid: number;
   send(spec: TaskSpec): Task;
 }
 
-export async function withGuest<T>(
+export async function withTemporaryReplica<T>(
   { site, ledger, createReplica }: World,
   {
     client,
     environment = {},
   }: { readonly client: "crowd" | "cli"; readonly environment?: Readonly<Record<string, string>> },
-  use: (guest: Guest) => Promise<T>,
+  use: (replica: TemporaryReplica) => Promise<T>,
 ): Promise<T> {
-  const name = `guest-${client}-${ledger.instances.size}`;
+  const name = `temporary-${client}-${ledger.instances.size}`;
   const replica = createReplica({
     client,
     isExternal: false,
     isLongLived: false,
-    guest: { name, environment },
+    temporary: { name, environment },
   });
   replica.start(site.candidate);
   try {
