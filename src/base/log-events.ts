@@ -9,7 +9,7 @@ export const logEvents = {
   founded: "The cluster was bootstrapped.",
   joined: "The node joined an existing cluster.",
   restored: "The state was restored from a backup.",
-  memory: "The memory budget at startup, its `source`, and what the loaded snapshot uses of it.",
+  memory: "The memory budget at startup, its `source`, and what the state uses of it after the replay.",
   reloaded: "Certificates and security settings were reloaded.",
   "reload-failed": "The cluster file could not be reloaded.",
   "restart-needed": "A changed setting takes effect only after a restart.",
