@@ -145,3 +145,7 @@ export const scheduleLengthMax = 256;
 
 /** How much of a failed attempt's stderr or error message is stored. */
 export const jobErrorBytesMax = 2_048;
+
+export function resourceNameOf(resource: { readonly lock: string } | { readonly semaphore: string }): string {
+  return "lock" in resource ? resource.lock : resource.semaphore;
+}

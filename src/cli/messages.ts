@@ -1,5 +1,6 @@
 /** Formats durations, holders and losses consistently across commands. */
 
+import { resourceNameOf } from "../api/names.ts";
 import type {
   BlockerView,
   EndedHolderView,
@@ -196,7 +197,7 @@ export function formatLeaseLoss(over: LeaseOver): string {
 /** Formats a change: `2026-11-23T09:55:53.780Z deploy/prod: held by ann after 3.4s`. */
 export function formatChangeLine(change: FeedEventView): string {
   const { at, resources } = change;
-  const names = resources.map((one) => ("lock" in one ? one.lock : one.semaphore)).join(" + ");
+  const names = resources.map(resourceNameOf).join(" + ");
   return printable(`${at} ${names}: ${describeChange(change, formatClient(change))}`);
 }
 

@@ -4,7 +4,7 @@
  * affected.
  */
 
-import { encodeLockName } from "../../api/names.ts";
+import { encodeLockName, resourceNameOf } from "../../api/names.ts";
 import type {
   ClaimView,
   EndedHandBackView,
@@ -76,15 +76,14 @@ async function revokeUnlisted(revocation: Revocation, claimId: string): Promise<
   const response = await client.request({ method: "GET", path });
   if (response.status === 404) throw notHeldFailure(revocation);
   const claim = mustSucceed<ClaimView>(response).body;
-  if (claim.state === "held" && claim.resources.some((one) => nameOf(one) === nameOf(resource)))
+  if (
+    claim.state === "held" &&
+    claim.resources.some((one) => resourceNameOf(one) === resourceNameOf(resource))
+  )
     return revokeHold(revocation, { ...claim, claimId, label: "" });
   const handBack = resource.handBacks?.find(({ fence }) => claim.state === "ended" && fence === claim.fence);
   if (handBack === undefined || options.holderIsGone !== true) throw notHeldFailure(revocation);
   return endHandBack(revocation, handBack.fence);
-}
-
-function nameOf(resource: { readonly lock: string } | { readonly semaphore: string }): string {
-  return "lock" in resource ? resource.lock : resource.semaphore;
 }
 
 async function revokeHold({ client, name, options, output }: Revocation, holder: Holder): Promise<void> {

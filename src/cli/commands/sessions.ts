@@ -4,6 +4,7 @@
  */
 
 import { randomBytes } from "node:crypto";
+import { resourceNameOf } from "../../api/names.ts";
 import type { ClaimView, EndedSessionsView, EndedSessionView, SessionView } from "../../api/types.ts";
 import { viewOf } from "../../clients/typescript/values/index.ts";
 import { mustSucceed } from "../api-failure.ts";
@@ -66,7 +67,7 @@ export async function show({ operands, options, output }: Online): Promise<void>
 function claimRow(claim: ClaimView): readonly string[] {
   const { claimId, state } = claim;
   if (state === "ended") return [claimId, state, "", ""];
-  const names = claim.resources.map((one) => ("lock" in one ? one.lock : one.semaphore));
+  const names = claim.resources.map(resourceNameOf);
   return [claimId, state, names.join(" "), age(state === "held" ? claim.heldMs : claim.waitedMs)];
 }
 

@@ -1,4 +1,5 @@
 /** Sums records by name, where a node's totals do not apply: with `--limit`, within a group, and on release 0.4.0. */
+import { resourceNameOf } from "../../api/names.ts";
 import type { HistoryClaimView, NameStatsView } from "../../api/types.ts";
 import { verdictOf } from "../../base/job-outcomes.ts";
 import { compareStrings } from "../../base/order.ts";
@@ -6,7 +7,7 @@ import { compareStrings } from "../../base/order.ts";
 export type NameStats = Omit<NameStatsView, "kind" | "refusals" | "live" | "partial">;
 
 export function namesOf({ resources }: Pick<HistoryClaimView, "resources">): readonly string[] {
-  return resources.map((one) => ("lock" in one ? one.lock : one.semaphore));
+  return resources.map(resourceNameOf);
 }
 
 export class RecordStats {

@@ -2,6 +2,7 @@
  * What searches and statistics share: running in steps, and finding the matching lines of the segments. There is
  * no index. The manifest rules out most segments, and a substring search picks the lines worth parsing.
  */
+import { resourceNameOf } from "../../api/names.ts";
 import { verdictOf } from "../../base/job-outcomes.ts";
 import type { OpenBlocks } from "./blocks.ts";
 import type { ClaimRecord, Gap, HistoryQuery, HistorySearch, LiveRecord, RevisionRange } from "./contract.ts";
@@ -11,7 +12,6 @@ import { holdsRecords, type Mark, rangeOf } from "./manifest.ts";
 import { mayWantSome } from "./name-sets.ts";
 import type { Omissions } from "./omissions.ts";
 import { contains, findOverlap, rangeFrom } from "./ranges.ts";
-import { recordedName } from "./records.ts";
 import type { Segment } from "./segments.ts";
 
 /** The journal at one revision. Later changes do not affect it. */
@@ -127,7 +127,7 @@ export function isMatchUntil(query: HistoryQuery, record: LiveRecord, toWallMs: 
     isInPeriod(query, record.requestedWallMs, toWallMs) &&
     (token === undefined || record.token === token) &&
     (fence === undefined || record.hold?.fence === fence) &&
-    record.resources.some((resource) => isWanted(recordedName(resource)))
+    record.resources.some((resource) => isWanted(resourceNameOf(resource)))
   );
 }
 

@@ -10,14 +10,7 @@ import {
   type ReadableState,
   tokenNameIn,
 } from "../../core/locks/records.ts";
-import type {
-  AppliedChanges,
-  ClaimRecord,
-  LiveRecord,
-  Position,
-  Present,
-  RecordedResource,
-} from "./contract.ts";
+import type { AppliedChanges, ClaimRecord, LiveRecord, Position, Present } from "./contract.ts";
 import type { Waits } from "./waits.ts";
 
 /** Selects what the journal needs from the arguments of the driver's `applied` hook. */
@@ -108,10 +101,6 @@ function recordUntil(claim: Claim, at: number, wallMs: number, waits: Waits): Li
 /** A release can end other claims too, because every entry first handles the deadlines that are due. */
 function exitCodeOf({ id, end }: Claim, { exit }: AppliedChanges): number | undefined {
   return exit?.claimId === id && end?.reason === "released" ? exit.code : undefined;
-}
-
-export function recordedName(resource: RecordedResource): string {
-  return "lock" in resource ? resource.lock : resource.semaphore;
 }
 
 export function comparePositions(a: Position, b: Position): number {

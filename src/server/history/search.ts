@@ -2,6 +2,7 @@
  * Finds one page of finished claims, newest first. Streams overlap in time. Segments are therefore visited in the
  * order of their last lines, and a record belongs to the page only once no remaining segment can hold a newer one.
  */
+import { resourceNameOf } from "../../api/names.ts";
 import type { ClaimRecord, HistoryPage, HistoryQuery, Position } from "./contract.ts";
 import { withGap } from "./gaps.ts";
 import type { Omissions } from "./omissions.ts";
@@ -16,7 +17,7 @@ import {
   segmentsFor,
   visitLines,
 } from "./reading.ts";
-import { comparePositions, recordedName } from "./records.ts";
+import { comparePositions } from "./records.ts";
 
 /** A page ends early once its records take this many bytes. */
 const pageBytesMax = 800_000;
@@ -99,7 +100,7 @@ export class PageRecords {
     this.#matches = [];
     for (const match of all) {
       if (!this.covers(match.record.position)) break;
-      const names = isLatestOnly ? match.record.resources.map(recordedName).filter(isWanted) : [];
+      const names = isLatestOnly ? match.record.resources.map(resourceNameOf).filter(isWanted) : [];
       if (isLatestOnly && names.every((name) => seen.has(name))) continue;
       if (this.#matches.length === limit || bytes >= pageBytesMax) {
         this.endAt(this.#matches.at(-1)?.record.position);

@@ -2,6 +2,7 @@
  * Computes statistics. Each revision is counted from exactly one source, the coarsest that can answer the query:
  * its hour, its minute, or its records. If none can, the result says in which way it differs from the truth.
  */
+import { resourceNameOf } from "../../api/names.ts";
 import type { Block, Level } from "./blocks.ts";
 import type { ClaimRecord, Gap, HistorySummary, LiveRecord, NameSet, RevisionRange } from "./contract.ts";
 import { isUnrecorded, withGap } from "./gaps.ts";
@@ -21,7 +22,6 @@ import {
   segmentsFor,
   visitLines,
 } from "./reading.ts";
-import { recordedName } from "./records.ts";
 import type { Segment } from "./segments.ts";
 import { Tally, type TallyLimits } from "./tally.ts";
 import { Totals } from "./totals.ts";
@@ -171,7 +171,7 @@ export class Summarizer {
   }
 
   *#rowsOf({ resources }: LiveRecord): Generator<Totals> {
-    for (const name of resources.map(recordedName))
+    for (const name of resources.map(resourceNameOf))
       if (this.#query.isWanted(name)) yield this.#tally.rowOf(`=${name}`);
   }
 }

@@ -1,9 +1,9 @@
 /** Tests the journal with a real lock machine and a folder in memory. */
 import fc from "fast-check";
 import { describe, expect, it, vi } from "vitest";
+import { resourceNameOf } from "../../../src/api/names.ts";
 import type { ClaimRecord, Gap } from "../../../src/server/history/contract.ts";
 import { withGap } from "../../../src/server/history/gaps.ts";
-import { recordedName } from "../../../src/server/history/records.ts";
 import { named, pagesOf, readAll } from "../../support/memory-journal.ts";
 import { check } from "../../support/prop.ts";
 import { epochMs, Feeder, locks, sessionId } from "./feeder.ts";
@@ -141,7 +141,7 @@ describe("a search", () => {
     const pages = pagesOf(journal);
 
     expect(pages.map(({ records }) => records.length)).toEqual([24, 16]);
-    expect(pages[0]?.records[0]?.resources.map(recordedName)).toEqual(names);
+    expect(pages[0]?.records[0]?.resources.map(resourceNameOf)).toEqual(names);
   });
 });
 

@@ -4,13 +4,13 @@
  * A seed produces the same run with or without the journals, because they have their
  * own PRNG and schedule no events: their writes advance as entries are applied.
  */
+import { resourceNameOf } from "../../../src/api/names.ts";
 import { createPrng, type Prng } from "../../../src/base/prng.ts";
 import type { ReadableState } from "../../../src/core/locks/records.ts";
 import type { AppliedChanges, Gap, GapReason, RevisionRange } from "../../../src/server/history/contract.ts";
 import type { Journal } from "../../../src/server/history/journal.ts";
 import { rangeOf } from "../../../src/server/history/manifest.ts";
 import { subtract } from "../../../src/server/history/ranges.ts";
-import { recordedName } from "../../../src/server/history/records.ts";
 import type { NodeEvent } from "../../../src/server/node/host.ts";
 import { MemoryFolder, readAll } from "../../support/memory-journal.ts";
 import type { History } from "../check/history.ts";
@@ -201,7 +201,7 @@ export class MemberJournal {
     if (gaps.length === 0) count("history without gaps");
     if (omitted > 0) count("history with omissions");
     const claims = records.map(({ claimId, resources, hold, reason, position: [revision] }) => {
-      return { claimId, names: resources.map(recordedName), fence: hold?.fence, reason, revision };
+      return { claimId, names: resources.map(resourceNameOf), fence: hold?.fence, reason, revision };
     });
     return {
       node: this.#member,

@@ -1,5 +1,5 @@
 /** The locks and permits that one claim requests. */
-import { toNfc } from "../../../api/names.ts";
+import { resourceNameOf, toNfc } from "../../../api/names.ts";
 
 /** A lock to acquire as part of an atomic multi-lock acquisition. */
 export interface LockResource {
@@ -73,7 +73,7 @@ function withoutEmpty({ lock, mode }: LockResource): LockResource {
 }
 
 export function namesIn(wanted: RequestedResources): readonly string[] {
-  return resourcesIn(wanted).map(nameOfResource);
+  return resourcesIn(wanted).map(resourceNameOf);
 }
 
 /**
@@ -95,8 +95,4 @@ export function wantedName(wanted: RequestedResources): string {
 
 export function resourcesIn(wanted: RequestedResources): readonly (LockResource | PermitsResource)[] {
   return "resources" in wanted ? wanted.resources : [wanted];
-}
-
-function nameOfResource(resource: LockResource | PermitsResource): string {
-  return "lock" in resource ? resource.lock : resource.semaphore;
 }

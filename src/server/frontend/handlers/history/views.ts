@@ -1,4 +1,5 @@
 /** Renders the results of history queries. */
+import { resourceNameOf } from "../../../../api/names.ts";
 import type {
   HistoryClaimView,
   HistoryGapView,
@@ -20,7 +21,6 @@ import type {
 } from "../../../history/contract.ts";
 import { withGap } from "../../../history/gaps.ts";
 import { stemOf } from "../../../history/name-sets.ts";
-import { recordedName } from "../../../history/records.ts";
 import { compareContention, Totals } from "../../../history/totals.ts";
 import { wallTime } from "../render/views.ts";
 
@@ -112,7 +112,7 @@ function coverageView({
 function claimView(record: LiveRecord, mayRead: MayRead): Omit<LiveClaimView, "state"> {
   const { claimId, sessionRef, label, token, waitedMs, hold } = record;
   return {
-    resources: record.resources.filter((resource) => mayRead(recordedName(resource))),
+    resources: record.resources.filter((resource) => mayRead(resourceNameOf(resource))),
     label,
     ...(token !== undefined && { token }),
     requestedAt: wallTime(record.requestedWallMs),
