@@ -3,9 +3,9 @@
  * accepted. Anything else is rejected with a suggested correction, because a lock on a misread path would
  * protect nothing.
  */
-import { readdirSync } from "node:fs";
 import { isAbsolute, join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { namesIn } from "./optional-files.ts";
 
 /** Thrown for an invalid path or name. The message explains what to pass instead. */
 export class NameError extends Error {
@@ -69,14 +69,6 @@ export function asStored(root: string, parts: readonly string[]): readonly strin
     folder = join(folder, stored ?? part);
     return stored ?? part;
   });
-}
-
-function namesIn(folder: string): readonly string[] {
-  try {
-    return readdirSync(folder);
-  } catch {
-    return [];
-  }
 }
 
 function folded(name: string): string {

@@ -3,9 +3,9 @@
  * two accounts on one host often define a personal alias in their SSH config. Reads the SSH config files
  * without running ssh.
  */
-import { readdirSync, readFileSync } from "node:fs";
 import { homedir } from "node:os";
 import { basename, dirname, join, resolve } from "node:path";
+import { namesIn, tryReadFile } from "./optional-files.ts";
 
 /** These forges have additional SSH host names, such as ssh.github.com for port 443. */
 const forges = ["github.com", "gitlab.com", "bitbucket.org"];
@@ -56,12 +56,8 @@ function matches(pattern: string, text: string): boolean {
 
 /** Returns a config file's lines, with each `Include` expanded. */
 function linesOf(file: string, folder: string, depth = 0): readonly string[] {
-  let text: string;
-  try {
-    text = readFileSync(file, "utf8");
-  } catch {
-    return [];
-  }
+  const text = tryReadFile(file);
+  if (text === undefined) return [];
   return text.split("\n").flatMap((line) => {
     const [, named] = /^\s*include(?:\s*=\s*|\s+)(.+?)\s*$/i.exec(line) ?? [];
     if (named === undefined || depth === 3) return [line];
@@ -75,10 +71,6 @@ function linesOf(file: string, folder: string, depth = 0): readonly string[] {
 
 function filesNamed(pattern: string): readonly string[] {
   const folder = dirname(pattern);
-  try {
-    const names = readdirSync(folder).filter((name) => matches(basename(pattern), name.toLowerCase()));
-    return names.toSorted().map((name) => join(folder, name));
-  } catch {
-    return [];
-  }
+  const names = namesIn(folder).filter((name) => matches(basename(pattern), name.toLowerCase()));
+  return names.toSorted().map((name) => join(folder, name));
 }

@@ -2,10 +2,11 @@
  * Finds a repository's root and name. The name is the same in all clones. Reads git's files without running
  * git, which may not be on the agent's PATH.
  */
-import { existsSync, readFileSync, realpathSync, statSync } from "node:fs";
+import { existsSync, realpathSync, statSync } from "node:fs";
 import { homedir, hostname } from "node:os";
 import { basename, dirname, join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
+import { tryReadFile } from "./optional-files.ts";
 import { resolveSshHost } from "./remote-host.ts";
 
 /** Returns the root of the repository that contains `dir`, or undefined outside a repository. */
@@ -81,14 +82,6 @@ function commonFolderOf(dir: string): string | undefined {
   if (named === undefined) return undefined;
   const own = resolve(dir, named);
   return resolve(own, tryReadFile(join(own, "commondir"))?.trim() ?? "");
-}
-
-function tryReadFile(file: string): string | undefined {
-  try {
-    return readFileSync(file, "utf8");
-  } catch {
-    return undefined;
-  }
 }
 
 /** Returns true if git detected a case-insensitive file system when it created the clone. */
