@@ -9,14 +9,23 @@ import { write } from "node:fs";
 const retryMs = 20;
 const backlogMax = 64 * 1024;
 
-/** Makes all writes to the stream asynchronous, until the returned function is called. */
-export function queueWrites(stream: NodeJS.WriteStream & { readonly fd?: number }): () => void {
+/**
+ * Makes all writes to the stream asynchronous, until the returned function is called. After an error, such as a
+ * closed pipe or a full disk, the message is dropped and the stream stays usable.
+ */
+export function queueWrites(
+  stream: NodeJS.WriteStream & { readonly fd?: number },
+  onError?: (error: Error) => void,
+): () => void {
   const { fd } = stream;
   // A Windows console needs the conversion that the stream does.
   if (fd === undefined || process.platform === "win32") return () => undefined;
   const queued = {
     _write: (chunk: string, encoding: BufferEncoding, done: () => void) =>
-      writeAll(fd, Buffer.from(chunk, encoding), done),
+      writeAll(fd, Buffer.from(chunk, encoding), (error) => {
+        if (error !== undefined) onError?.(error);
+        done();
+      }),
     _writev: undefined,
   };
   Object.assign(stream, queued);
@@ -25,13 +34,12 @@ export function queueWrites(stream: NodeJS.WriteStream & { readonly fd?: number 
   };
 }
 
-/** Drops the message after an error, such as a closed pipe or a full disk. */
-function writeAll(fd: number, bytes: Buffer, done: () => void): void {
+function writeAll(fd: number, bytes: Buffer, done: (error?: Error) => void): void {
   if (bytes.length === 0) return done();
   write(fd, bytes, (error, written) => {
     if (error === null) writeAll(fd, bytes.subarray(written), done);
     else if (error.code === "EAGAIN") setTimeout(writeAll, retryMs, fd, bytes, done);
-    else done();
+    else done(error);
   });
 }
 

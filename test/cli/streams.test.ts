@@ -15,6 +15,14 @@ it.skipIf(!existsSync("/dev/full"))("a command fails if stdout is on a full disk
   expect(await shell(`${help} > /dev/full`)).toMatchObject(failed);
 });
 
+it.skipIf(!existsSync("/dev/full"))("`mcp`, which queues its output, fails on a full disk too", async () => {
+  const ping = JSON.stringify({ jsonrpc: "2.0", id: 1, method: "ping" });
+
+  const ended = await shell(`echo '${ping}' | ${commandLine(["mcp"])} > /dev/full`);
+
+  expect(ended).toMatchObject({ code: 70, stderr: expect.stringContaining("cannot write to stdout") });
+});
+
 it("a command fails if it can write only part of its output", async () => {
   expect(await shell(`ulimit -f 1; ${help} > out`)).toMatchObject(failed);
 });

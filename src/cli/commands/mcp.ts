@@ -33,8 +33,8 @@ const closeTimeoutMs = 3_000;
 const parentPollMs = 500;
 
 export function mcp(invocation: Online<McpCommandOptions>): Promise<number> {
-  // The executable flushes stdout before it exits.
-  queueWrites(process.stdout);
+  // The executable flushes stdout before it exits, and `main` handles its errors.
+  queueWrites(process.stdout, (error) => process.stdout.emit("error", error));
   return withQueuedStderr(() => serve(invocation));
 }
 
