@@ -134,8 +134,7 @@ export class Call {
   }
 
   protected send(attempt: Try): Promise<TryResult> {
-    attempt.slow = () => this.#routing.watch.add(attempt);
-    return this.#routing.addresses.send(attempt);
+    return this.#routing.watch.send(attempt);
   }
 
   /** There is no delay until every node has been tried. Between such rounds, uses exponential backoff with jitter. */

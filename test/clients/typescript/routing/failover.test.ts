@@ -122,6 +122,19 @@ it("a client with one connection polls for a new leader as soon as it has opened
   expect(sent).toContain(`${n2} /v1/locks`);
 });
 
+it("a request that is not slow yet leaves a deposed leader together with the slow ones", async () => {
+  const requests = await clientOfSilentLeader();
+  void requests.request(listLocks);
+  await vi.advanceTimersByTimeAsync(200);
+  void requests.request({ method: "GET", path: "/v1/sessions" });
+  await vi.advanceTimersByTimeAsync(100);
+
+  elect(n2);
+  await vi.advanceTimersByTimeAsync(1);
+
+  expect(sent).toContain(`${n2} /v1/sessions`);
+});
+
 it("a waiting request polls for a new leader at most once a minute if the nodes do not support long polling", async () => {
   const requests = await clientOfSilentLeader();
   cluster.holdsPolls = false;
