@@ -1,7 +1,6 @@
 /** Tests elections, retries after a lost lock, hooks and health checks on a cluster in virtual time. */
 import { beforeEach, describe, expect, it, vi } from "vitest";
 import { lockNameErrorOf } from "../../../../src/api/names.ts";
-import * as processWarnings from "../../../../src/clients/typescript/values/warn-once.ts";
 import {
   type Holdfast,
   type HoldfastOptions,
@@ -63,8 +62,10 @@ describe("an election", () => {
   });
 
   it("keeps retrying and emits a warning when no node is reachable, in both elect() and observe()", async () => {
-    // Another test in this process may have emitted the same warning, which `warnOnce` would then suppress.
-    const warned = vi.spyOn(processWarnings, "warnOnce").mockImplementation(() => undefined);
+    const warned = vi.spyOn(process, "emitWarning").mockImplementation(() => undefined);
+    // Each distinct warning is emitted only once per process. The warning includes the endpoints, so use a
+    // different cluster to trigger a new warning.
+    cluster = await createTestCluster({ members: 1 });
     const [lost, stop] = [connect("a"), new AbortController()];
     cluster.partition(lost);
     const { signal } = stop;
@@ -74,7 +75,7 @@ describe("an election", () => {
     stop.abort();
     await cluster.until(Promise.all([campaign, watch]));
 
-    const warnings = warned.mock.calls.map(([text]) => text).sort();
+    const warnings = warned.mock.calls.map(([text]) => String(text)).sort();
     warned.mockRestore();
     expect(warnings).toEqual([
       expect.stringMatching(/^elect failed, retrying: .*no node is responding/),
