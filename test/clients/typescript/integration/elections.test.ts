@@ -1,6 +1,7 @@
 /** Tests elections, retries after a lost lock, hooks and health checks on a cluster in virtual time. */
 import { beforeEach, describe, expect, it, vi } from "vitest";
 import { lockNameErrorOf } from "../../../../src/api/names.ts";
+import { createHoldfastOn } from "../../../../src/clients/typescript/holdfast.ts";
 import {
   type Holdfast,
   type HoldfastOptions,
@@ -9,6 +10,7 @@ import {
   type Term,
 } from "../../../../src/index.ts";
 import { createTestCluster, type TestCluster } from "../../../../src/testing.ts";
+import { createWorld } from "../../../support/virtual/world.ts";
 
 let cluster: TestCluster;
 
@@ -63,17 +65,18 @@ describe("an election", () => {
 
   it("keeps retrying and emits a warning when no node is reachable, in both elect() and observe()", async () => {
     const warned = vi.spyOn(process, "emitWarning").mockImplementation(() => undefined);
-    // Each distinct warning is emitted only once per process. The warning includes the endpoints, so use a
-    // different cluster to trigger a new warning.
-    cluster = await createTestCluster({ members: 1 });
-    const [lost, stop] = [connect("a"), new AbortController()];
-    cluster.partition(lost);
+    // Each distinct warning is emitted only once per process. The warning includes the endpoints, so use
+    // one that no other test has.
+    const world = await createWorld();
+    const host = Object.assign(world.createHost(), { isPartitioned: true });
+    const lost = createHoldfastOn(host, { endpoints: ["http://election-warning"], maxStallMs: 0 });
+    const stop = new AbortController();
     const { signal } = stop;
     const campaign = lost.elect("mailer", { signal }, () => undefined);
     const watch = lost.observe("mailer", { signal })[Symbol.asyncIterator]().next();
-    await cluster.advance(15_000);
+    await world.advance(15_000);
     stop.abort();
-    await cluster.until(Promise.all([campaign, watch]));
+    await world.until(Promise.all([campaign, watch]));
 
     const warnings = warned.mock.calls.map(([text]) => String(text)).sort();
     warned.mockRestore();
