@@ -41,6 +41,12 @@ describe("a benchmark comparison", () => {
     expect(result.figures).toEqual({ rate: { Holdfast: Array(4).fill(1_000), etcd: Array(4).fill(1_000) } });
   });
 
+  it("leaves no subject idle while another warms up", async () => {
+    const { turns } = await compare("load");
+
+    expect(turns.join()).not.toMatch(/(\b\w+),\1,\1/);
+  });
+
   it("lets each subject go first equally often", async () => {
     const firsts = (await compare("load")).turns.slice(-8).filter((_, i) => i % 2 === 0);
 

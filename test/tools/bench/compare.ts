@@ -1,7 +1,8 @@
 /**
- * The one method of every comparison. Subjects start in a random order, warm up until they are steady, and then
- * take turns, so that drift in the machine's speed affects all alike.
+ * The one method of every comparison. Subjects start in a random order and take short turns, so that drift in the
+ * machine's speed affects all alike. The turns count once every subject is steady.
  */
+import { present } from "../../../src/base/assert.ts";
 import type { ComparisonPlan, Subject } from "./options.ts";
 import type { Comparison } from "./report.ts";
 import type { Settings } from "./settings.ts";
@@ -17,7 +18,9 @@ interface Side {
   measure(): Promise<Figures>;
 }
 
-const warmUpWindowsMax = 30;
+/** The warm-up compares spans of at least four windows, and under load of at least this long. */
+const spanSecondsMin = 12;
+const warmUpSpansMax = 7;
 
 export class Runner {
   readonly #createTestbed: (settings: Settings) => Testbed;
@@ -38,14 +41,10 @@ export class Runner {
     const sides: Side[] = [];
     for (const subject of shuffled(subjects))
       sides.push({ subject, rounds: [], warmUp: [], measure: await this.#prepare(subject, workload) });
-    const forEach = async (some: readonly Side[], run: (side: Side) => Promise<unknown>): Promise<void> => {
-      if (workload.kind === "passive") await Promise.all(some.map(run));
-      else for (const side of some) await run(side);
-    };
-    if (workload.kind !== "destructive") await forEach(sides, (side) => this.#warmUp(side));
-    const rounds = subjects[0]?.settings.rounds ?? 0;
+    const { rounds, seconds } = present(subjects[0], "the first subject").settings;
+    if (workload.kind !== "destructive") await this.#warmUp(sides, workload, seconds);
     for (let round = 0; round < rounds; round++)
-      await forEach(orderOf(sides, round), async (side) => {
+      await runRound(orderOf(sides, round), workload, async (side) => {
         side.rounds.push(rounded(await side.measure()));
         this.#progress(
           `${side.subject.name}, round ${round + 1}/${rounds}: ${JSON.stringify(side.rounds.at(-1))}`,
@@ -85,12 +84,19 @@ export class Runner {
     };
   }
 
-  async #warmUp({ subject, warmUp, measure }: Side): Promise<void> {
-    while (!isSteady(warmUp) && warmUp.length < warmUpWindowsMax)
-      warmUp.push(Number(Object.values(rounded(await measure()))[0]));
-    this.#progress(
-      `${subject.name}: ${isSteady(warmUp) ? "steady" : "NOT steady"} after ${warmUp.join(" ")}`,
-    );
+  /** A steady subject keeps its turns. After a long pause, Node.js has shrunk its heap and is a third slower. */
+  async #warmUp(sides: readonly Side[], workload: Workload, seconds: number): Promise<void> {
+    const span = Math.max(4, workload.kind === "load" ? Math.ceil(spanSecondsMin / seconds) : 0);
+    const unsteady = new Set(sides);
+    this.#progress("warming up");
+    for (let round = 0; unsteady.size > 0 && round < warmUpSpansMax * span; round++)
+      await runRound(orderOf(sides, round), workload, async (side) => {
+        side.warmUp.push(Number(Object.values(rounded(await side.measure()))[0]));
+        if (isSteady(side.warmUp, span) && unsteady.delete(side))
+          this.#progress(`${side.subject.name}: steady after ${side.warmUp.join(" ")}`);
+      });
+    for (const { subject, warmUp } of unsteady)
+      this.#progress(`${subject.name}: NOT steady after ${warmUp.join(" ")}`);
   }
 
   async #testbedOf({ name, settings }: Subject): Promise<Testbed> {
@@ -108,6 +114,15 @@ export class Runner {
     await Promise.all([...this.#beds.values()].map((bed) => bed.destroy()));
     this.#beds.clear();
   }
+}
+
+async function runRound(
+  sides: readonly Side[],
+  { kind }: Workload,
+  run: (side: Side) => Promise<void>,
+): Promise<void> {
+  if (kind === "passive") await Promise.all(sides.map(run));
+  else for (const side of sides) await run(side);
 }
 
 /** Rotates and reverses, so that no subject always follows the same one and pays for the work that it leaves behind. */

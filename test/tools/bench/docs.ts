@@ -10,7 +10,7 @@ import { type BenchResult, formatComparison, formatTable, type Series } from "./
 /** The workload and the figure of each row. */
 const headlines = {
   "Cycles per second, 64 clients": ["cycles", "per second"],
-  "Cycles per second, 1 client": ["cycles:clients=1,seconds=1", "per second"],
+  "Cycles per second, 1 client": ["cycles:clients=1", "per second"],
   "Hand-offs per second, 16 clients": ["hand-offs", "per second"],
   "Leader killed: ms without a grant": ["failover", "no grant (ms)"],
   "1,000 clients start: seconds to the last grant": ["fleet", "last grant (s)"],

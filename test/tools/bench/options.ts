@@ -45,7 +45,7 @@ const workloads = {
   churn,
 };
 
-const readmeWorkloads = ["cycles", "cycles:clients=1,seconds=1", "hand-offs", "failover", "fleet", "idle"];
+const readmeWorkloads = ["cycles", "cycles:clients=1", "hand-offs", "failover", "fleet", "idle"];
 
 export const help = `npm run bench -- [WORKLOAD[:SETTINGS]...] [options]
 

@@ -1,4 +1,5 @@
 /** The benchmark's result file, and its tables. Pure functions. */
+import { choices } from "./settings.ts";
 import { mean, pairedRatio } from "./stats.ts";
 
 /** A value for each round, by subject. The first subject is the one under test. */
@@ -20,6 +21,8 @@ export interface BenchResult {
 
 /** Two identical clusters can differ by this fraction for a whole run, which its rounds do not show. */
 const controlSpread = 0.07;
+/** A change in the machine's speed affects different systems unequally, so their ratio varies more between runs. */
+const peerSpread = 0.15;
 
 export function formatComparison({ title, figures }: Comparison): string {
   return formatTable(`\`${title}\``, figures);
@@ -28,9 +31,10 @@ export function formatComparison({ title, figures }: Comparison): string {
 /** Each cell has the mean, and the first subject's as a multiple of it. */
 export function formatTable(title: string, rows: Comparison["figures"]): string {
   const subjects = [...new Set(Object.values(rows).flatMap(Object.keys))];
+  const [first = "", ...others] = subjects;
   const lines = Object.entries(rows).map(([name, series]) => {
-    const [own = [], ...others] = subjects.map((subject) => series[subject] ?? []);
-    return [name, formatMean(own), ...others.map((other) => formatMean(other) + formatRatio(own, other))];
+    const own = series[first] ?? [];
+    return [name, formatMean(own), ...others.map((other) => formatCell(own, series[other] ?? [], other))];
   });
   return [[title, ...subjects], ["---", ...subjects.map(() => "--:")], ...lines]
     .map((cells) => `| ${cells.join(" | ")} |`)
@@ -43,9 +47,10 @@ function formatMean(values: readonly number[]): string {
   return value.toLocaleString("en-US", { maximumFractionDigits: value < 10 ? 2 : value < 100 ? 1 : 0 });
 }
 
-function formatRatio(own: readonly number[], other: readonly number[]): string {
+function formatCell(own: readonly number[], other: readonly number[], subject: string): string {
   const paired = pairedRatio(own, other);
-  if (paired === undefined || own.join() === other.join()) return "";
-  const margin = Math.hypot(paired.margin, controlSpread * paired.ratio);
-  return ` (${paired.ratio.toFixed(2)} ± ${margin.toFixed(2)})`;
+  if (paired === undefined || own.join() === other.join()) return formatMean(other);
+  const spread = choices.system.some((system) => system === subject) ? peerSpread : controlSpread;
+  const margin = Math.hypot(paired.margin, spread * paired.ratio);
+  return `${formatMean(other)} (${paired.ratio.toFixed(2)} ± ${margin.toFixed(2)})`;
 }

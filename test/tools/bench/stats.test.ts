@@ -9,8 +9,10 @@ it("a percentile is a measured sample, by the nearest rank", () => {
 it("a subject is steady after twelve windows, of which the last eight show no trend", () => {
   const windows = (length: number, step: number) => Array.from({ length }, (_, i) => 100 + step * i);
 
-  expect([windows(11, 0), windows(12, 2), windows(12, -2)].map(isSteady)).not.toContain(true);
-  expect(isSteady([10, 20, 30, 40, ...windows(8, 1)])).toBe(true);
+  expect([windows(11, 0), windows(12, 2), windows(12, -2)].map((each) => isSteady(each, 4))).not.toContain(
+    true,
+  );
+  expect(isSteady([10, 20, 30, 40, ...windows(8, 1)], 4)).toBe(true);
 });
 
 describe("a paired ratio", () => {

@@ -16,11 +16,12 @@ export function percentile(samples: readonly number[], share: number): number {
 }
 
 /**
- * True if the mean of the last four windows is within 5% of that of the four before them. It takes twelve, because
+ * True if the mean of the last `span` windows is within 5% of that of the span before. It takes three spans, because
  * noise can hide the trend of a runtime that is still compiling.
  */
-export function isSteady(windows: readonly number[]): boolean {
-  return windows.length >= 12 && Math.abs(mean(windows.slice(-4)) / mean(windows.slice(-8, -4)) - 1) <= 0.05;
+export function isSteady(windows: readonly number[], span: number): boolean {
+  const change = mean(windows.slice(-span)) / mean(windows.slice(-2 * span, -span)) - 1;
+  return windows.length >= 3 * span && Math.abs(change) <= 0.05;
 }
 
 /** The 97.5th percentile of Student's t distribution, from one degree of freedom upward. */

@@ -8,7 +8,7 @@ import type { Figures, Workload } from "./workload.ts";
 
 export const cycles: Workload = {
   kind: "load",
-  defaults: "clients=64,seconds=3,rounds=8",
+  defaults: "clients=64,seconds=1,rounds=30",
   help: `Each client acquires and releases its own lock. With shared, all use one instance of the library.
 For TypeScript, rate=N limits the cycles per second, and watchers=N adds watchers of all changes.`,
   supports,
@@ -17,7 +17,7 @@ For TypeScript, rate=N limits the cycles per second, and watchers=N adds watcher
 
 export const handOffs: Workload = {
   ...cycles,
-  defaults: "contended,clients=16,seconds=1,rounds=8",
+  defaults: "contended,clients=16,seconds=1,rounds=30",
   help: "All clients acquire and release one lock, or with permits=N one semaphore.",
 };
 
