@@ -2,7 +2,7 @@
 import type { ClientHost } from "../transport/host.ts";
 import { callHook } from "../values/call-hook.ts";
 import { HoldfastError } from "../values/errors.ts";
-import { namesIn, type RequestedResources } from "../values/resources.ts";
+import { type RequestedResources, wantedName } from "../values/resources.ts";
 
 export type CallOutcome =
   | "acquired"
@@ -34,7 +34,7 @@ export function createCallReporter(
   const startedMs = host.readClocks().monotonicMs;
   return (outcome) => {
     const durationMs = host.readClocks().monotonicMs - startedMs;
-    callHook(onCall, { name: namesIn(wanted).join(", "), outcome, durationMs });
+    callHook(onCall, { name: wantedName(wanted), outcome, durationMs });
   };
 }
 

@@ -5,7 +5,7 @@
 import type { EndedClaimView, HeldClaimView, WaitingClaimView } from "../../../api/types.ts";
 import type { ClaimFields } from "../protocol/claims.ts";
 import type { ClientSession } from "../session/session.ts";
-import { sleep } from "../transport/abort.ts";
+import { sleep, within } from "../transport/abort.ts";
 import type { LockLostError } from "../values/errors.ts";
 import { omitUndefined } from "../values/omit-undefined.ts";
 import { namesIn, wantedName } from "../values/resources.ts";
@@ -75,7 +75,9 @@ export class PendingClaim {
         // The claim may already have been granted, or may be granted later. No caller would release it, so
         // release it here.
         const withdrawn = this.#giveUp();
-        if (this.#isQueued && !this.#context.queueing.endsOnDisconnect) await this.#briefly(withdrawn);
+        // The process may exit as soon as the call fails, which would leave the claim in the queue.
+        if (this.#isQueued && !this.#context.queueing.endsOnDisconnect)
+          await within(withdrawalMsMax, withdrawn, this.#context.clock.host);
         throw error;
       },
     );
@@ -87,14 +89,6 @@ export class PendingClaim {
     const result: DeniedClaim = response.kind === "denied" ? response : { kind: "denied", response };
     this.#session.recordFinal(result.response);
     return result;
-  }
-
-  /** The process may exit as soon as the call fails, which would leave the claim in the queue. */
-  #briefly(withdrawn: Promise<void>): Promise<void> {
-    return new Promise((resolve) => {
-      const cancelTimer = this.#context.clock.host.after(withdrawalMsMax, resolve);
-      void withdrawn.then(resolve, resolve).finally(cancelTimer);
-    });
   }
 
   #fields(waitMs: number): ClaimFields {

@@ -6,8 +6,9 @@ import { randomBytes } from "node:crypto";
 import type { TokenSource } from "./credentials.ts";
 import type { ClockSample } from "./elapsed.ts";
 import { readHostClocks } from "./host-clock.ts";
-import { closeIdle, exchange } from "./http.ts";
+import { exchange } from "./http.ts";
 import type { ClientHttpRequest, ClientHttpResponse } from "./http-types.ts";
+import { closeIdle } from "./pools.ts";
 import { clearInterval, clearTimeout, setInterval, setTimeout } from "./timers.ts";
 
 export interface ClientHost {

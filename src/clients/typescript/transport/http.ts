@@ -15,7 +15,7 @@ import {
 } from "./credentials.ts";
 import type { Handshake } from "./handshakes.ts";
 import { type ClientHttpRequest, type ClientHttpResponse, type HttpFailure, slowMs } from "./http-types.ts";
-import { closeIdleConnections, idleConnections, plainPool, securedPool } from "./pools.ts";
+import { idleConnections, plainPool, securedPool } from "./pools.ts";
 import { setImmediate, setTimeout } from "./timers.ts";
 
 /** Aborting `signal` aborts the request and closes its connection. */
@@ -109,15 +109,6 @@ export async function open(
 /** Calls `unreached` if the TCP connection is slow to open. After a stall, its completion is processed first. */
 export function watchConnect(socket: Socket, unreached: () => void): void {
   setTimeout(() => setImmediate(() => socket.connecting && unreached()), slowMs).unref();
-}
-
-/** Closes the idle connections to a node. */
-export function closeIdle(url: string, ca?: string): void {
-  try {
-    closeIdleConnections(url, url.startsWith("https:") ? caFor(ca) : undefined);
-  } catch {
-    // The next request reports the unusable CA.
-  }
 }
 
 /** Sends a request and reads the complete response. */

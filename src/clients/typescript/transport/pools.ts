@@ -4,6 +4,7 @@
  */
 import { Agent, request } from "node:http";
 import type { Socket } from "node:net";
+import { caFor } from "./credentials.ts";
 import { type Handshakes, handshakesWith } from "./handshakes.ts";
 import { lookup } from "./lookup.ts";
 
@@ -51,7 +52,12 @@ export function idleConnections({ agent }: Pool): readonly Socket[] {
   );
 }
 
-export function closeIdleConnections(url: string, ca: string | undefined): void {
-  const pool = pools.get(keyOf(url, ca));
-  if (pool !== undefined) for (const socket of idleConnections(pool)) socket.destroy();
+/** Closes the idle connections to a node. */
+export function closeIdle(url: string, ca?: string): void {
+  try {
+    const pool = pools.get(keyOf(url, url.startsWith("https:") ? caFor(ca) : undefined));
+    if (pool !== undefined) for (const socket of idleConnections(pool)) socket.destroy();
+  } catch {
+    // The next request reports the unusable CA.
+  }
 }
