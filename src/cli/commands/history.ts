@@ -1,7 +1,7 @@
 /** `holdfast history`: who held a lock, who waited, and how each claim ended. */
 import { toNfc } from "../../api/names.ts";
 import type { HistoryClaimView, HistoryView } from "../../api/types.ts";
-import { viewOf } from "../../clients/typescript/values/index.ts";
+import { namesIn, viewOf } from "../../clients/typescript/values/index.ts";
 import type { Online } from "../declare.ts";
 import { Caveats } from "../history/caveats.ts";
 import { fetchLiveClaims, type LiveClaim } from "../history/older-nodes.ts";
@@ -14,7 +14,6 @@ import {
   requestHistory,
 } from "../history/pages.ts";
 import { boundsOf, formatBounds, type PeriodOptions } from "../history/period.ts";
-import { namesOf } from "../history/record-stats.ts";
 import { rankedStats, statsByName, statsRow } from "../history/stats.ts";
 import { connect, type HttpClient, pathWith } from "../http-client.ts";
 import { age } from "../messages.ts";
@@ -113,7 +112,7 @@ function startOf({ heldSince, requestedAt }: ListedClaim): string {
 function claimRow(claim: ListedClaim): TableRow {
   return {
     when: formatTime(startOf(claim)),
-    name: namesOf(claim).join(" + "),
+    name: namesIn(claim).join(" + "),
     token: claim.token,
     label: claim.label || claim.sessionRef,
     waited: age(claim.waitedMs),

@@ -1,14 +1,16 @@
 /** `holdfast history --stats`. */
 import type { HistoryStatsView, NameStatsView } from "../../api/types.ts";
+import { verdictOf } from "../../base/job-outcomes.ts";
 import { compareStrings } from "../../base/order.ts";
 import { trimName } from "../../base/trim-name.ts";
+import { namesIn } from "../../clients/typescript/values/index.ts";
 import { mustSucceed } from "../api-failure.ts";
 import { pathWith } from "../http-client.ts";
 import { age } from "../messages.ts";
 import type { TableRow } from "../output.ts";
 import { type HistoryRun, pageItems, readClaims, requestHistory } from "./pages.ts";
-import { type NameStats, RecordStats } from "./record-stats.ts";
 
+type NameStats = Omit<NameStatsView, "kind" | "refusals" | "live" | "partial">;
 type StatsItem = NameStats & Partial<NameStatsView>;
 
 /** A filter such as `--token` can make the node read its whole journal. */
@@ -45,14 +47,45 @@ async function fetchTotals(
   return response.status === 404 ? undefined : mustSucceed<HistoryStatsView>(response).body;
 }
 
+/**
+ * Sums records by name, where a node's totals do not apply: with `--limit`, within a group, and on release 0.4.0.
+ * Returns the summaries in name order.
+ */
 async function sumRecords(run: HistoryRun, limit = Infinity): Promise<readonly NameStats[]> {
   const { filter } = run;
   // A multi-lock claim also lists names that were not requested.
-  const stats = new RecordStats((name) =>
-    "name" in filter ? name === trimName(filter.name) : name.startsWith(filter.prefix),
-  );
-  await readClaims(run, limit, (claim) => stats.add(claim));
-  return stats.summarize();
+  const isWanted = (name: string): boolean =>
+    "name" in filter ? name === trimName(filter.name) : name.startsWith(filter.prefix);
+  const byName = new Map<string, Totals>();
+  await readClaims(run, limit, (claim) => {
+    const { heldMs, waitedMs, reason } = claim;
+    const verdict = heldMs === undefined ? undefined : verdictOf(claim);
+    for (const name of namesIn(claim).filter(isWanted)) {
+      const totals = byName.get(name) ?? emptyTotals();
+      byName.set(name, totals);
+      totals.waits.push(waitedMs);
+      if (claim.standby !== true) totals.waitedMs += waitedMs;
+      totals.heldMs += heldMs ?? 0;
+      if (heldMs !== undefined) totals.holds++;
+      if (verdict === "lost") totals.losses++;
+      if (reason === "wait-timeout") totals.timeouts++;
+      if (verdict === "failed") totals.failures++;
+    }
+  });
+  return Array.from(byName, summarize).sort((a, b) => compareStrings(a.name, b.name));
+}
+
+type Totals = ReturnType<typeof emptyTotals>;
+
+function emptyTotals() {
+  return { waits: [] as number[], holds: 0, heldMs: 0, timeouts: 0, losses: 0, failures: 0, waitedMs: 0 };
+}
+
+function summarize([name, { waits, holds, heldMs, ...ends }]: [string, Totals]): NameStats {
+  const sorted = Float64Array.from(waits).sort();
+  const middle = (sorted.length - 1) / 2;
+  const medianWaitMs = Math.round(((sorted[Math.floor(middle)] ?? 0) + (sorted[Math.ceil(middle)] ?? 0)) / 2);
+  return { name, holds, heldMs, medianWaitMs, longestWaitMs: sorted.at(-1) ?? 0, ...ends };
 }
 
 export function statsRow(item: StatsItem): TableRow {
