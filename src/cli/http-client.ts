@@ -60,6 +60,11 @@ export async function callApi<View extends object>(
   return mustSucceed(await connect(options).request(request), nameOf);
 }
 
+/** Sends a GET request. Rejects with CliError unless it succeeds. */
+export async function getView<View extends object>(client: HttpClient, path: string) {
+  return mustSucceed<View>(await client.request({ method: "GET", path }));
+}
+
 /**
  * Creates a client whose requests reject with CliError (69) if no node responds. Calls `slow` when a request
  * has been pending for a while.

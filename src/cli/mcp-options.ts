@@ -20,11 +20,7 @@ export function resolverOf({ root, prefix }: McpCommandOptions, folder = process
   const rootPath = resolve(root ?? folder);
   if (!existsSync(rootPath))
     throw usageError(`directory ${rootPath} does not exist: pass the repository with --root`);
-  const resolver = createResourceResolver({
-    folder,
-    root: rootPath,
-    ...(prefix === undefined ? {} : { prefix }),
-  });
+  const resolver = createResourceResolver({ folder, root: rootPath, prefix });
   const validationError = lockNameErrorOf(resolver.prefix);
   if (validationError !== undefined)
     throw usageError(

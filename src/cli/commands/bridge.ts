@@ -7,10 +7,9 @@ import { errorMessageOf } from "../../base/error-message.ts";
 import { formatAddress, type HostPort } from "../../base/host-port.ts";
 import type { Bridge } from "../../bridges/common/monitor.ts";
 import type { ZooKeeperLimits } from "../../bridges/zookeeper/bridge.ts";
-import { mustSucceed } from "../api-failure.ts";
 import type { Online } from "../declare.ts";
 import { CliError, exitCodes, usageError } from "../exit-codes.ts";
-import { connect, withOutageAdvice } from "../http-client.ts";
+import { connect, getView, withOutageAdvice } from "../http-client.ts";
 import type { Output } from "../output.ts";
 import { createServiceLog, withQueuedStderr } from "../service-log.ts";
 import { type StopReason, watchForStop } from "../signals.ts";
@@ -30,7 +29,7 @@ export async function zookeeper({
   const client = connect(options);
   // Probe the cluster first, so that a missing permission or an outdated node is reported as a regular CLI
   // error.
-  mustSucceed(await client.request({ method: "GET", path: "/v1/changes?name=zk&values=true" }));
+  await getView(client, "/v1/changes?name=zk&values=true");
   const { createZooKeeperBridge } = await import("../../bridges/zookeeper/bridge.ts");
   const { signal } = watchForStop();
   const bridge = await createZooKeeperBridge({

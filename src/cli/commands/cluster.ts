@@ -14,7 +14,7 @@ import { closest } from "../../server/config/closest.ts";
 import { mustSucceed, type TypedResponse } from "../api-failure.ts";
 import type { Online } from "../declare.ts";
 import { CliError, exitCodes, usageError } from "../exit-codes.ts";
-import { callApi, connect, createHttpClient, type HttpClient } from "../http-client.ts";
+import { callApi, connect, createHttpClient, getView, type HttpClient } from "../http-client.ts";
 import { formatUnknownCounts, lagOf } from "../messages.ts";
 import { properties, table } from "../output.ts";
 
@@ -196,8 +196,7 @@ export async function transferLeadership({
 async function waitForLeader(client: HttpClient, target: string): Promise<string | undefined> {
   const startedMs = performance.now();
   for (;;) {
-    const response = await client.request({ method: "GET", path: "/v1/cluster" });
-    const { leader } = mustSucceed<ClusterView>(response).body;
+    const { leader } = (await getView<ClusterView>(client, "/v1/cluster")).body;
     if (leader === target || performance.now() - startedMs > transferMsMax) return leader;
     await sleep(pollIntervalMs);
   }

@@ -7,10 +7,9 @@ import { createHoldfast } from "../../clients/typescript/holdfast.ts";
 import { defaultRefusedRounds } from "../../clients/typescript/routing/index.ts";
 import { sleep } from "../../clients/typescript/transport/index.ts";
 import { defaultLabel } from "../../clients/typescript/values/index.ts";
-import { mustSucceed } from "../api-failure.ts";
 import type { Online } from "../declare.ts";
 import { explain } from "../explain.ts";
-import { connect } from "../http-client.ts";
+import { connect, getView } from "../http-client.ts";
 import { Agents } from "../mcp/agents.ts";
 import { formatLostLocks } from "../mcp/messages.ts";
 import { McpServer } from "../mcp/server.ts";
@@ -46,31 +45,24 @@ async function serve({ options, output }: Online<McpCommandOptions>): Promise<nu
   const logLoss = createServiceLog(output, "lost");
   let agents: Agents | undefined;
   const start = (clientName: string): Agents => {
-    const {
-      label = `${clientName} (${defaultLabel()}, pid ${process.pid})`,
-      ttl,
-      maxHold,
-      timeout,
-      hasExplicitTimeout,
-    } = options;
+    const { label = `${clientName} (${defaultLabel()}, pid ${process.pid})` } = options;
     const holdfast = createHoldfast({
       endpoints: client.endpoints,
       // With --timeout, the client keeps retrying until the timeout expires, even if no node is listening.
-      ...(hasExplicitTimeout ? { timeoutMs: timeout } : {}),
+      timeoutMs: options.hasExplicitTimeout ? options.timeout : undefined,
       label: label.slice(0, 256),
-      ...(ttl === undefined ? {} : { ttlMs: ttl }),
+      ttlMs: options.ttl,
     });
     return new Agents({
       holdfast,
       resolver,
-      read: async <View extends object>(path: string) =>
-        mustSucceed<View>(await client.request({ method: "GET", path })).body,
+      read: async <View extends object>(path: string) => (await getView<View>(client, path)).body,
       explain,
       lost: (losses) => {
         logLoss(formatLostLocks(losses));
         server.notifyLoss(losses);
       },
-      ...(maxHold === undefined ? {} : { maxHoldMs: maxHold }),
+      maxHoldMs: options.maxHold,
     });
   };
   const server = new McpServer({

@@ -12,7 +12,7 @@ import { explainJob } from "../../diagnosis/explain-job.ts";
 import { mustSucceed } from "../api-failure.ts";
 import type { Online } from "../declare.ts";
 import { exitCodes } from "../exit-codes.ts";
-import { type ApiResponse, callApi, connect, type HttpClient, pathWith } from "../http-client.ts";
+import { type ApiResponse, callApi, connect, getView, type HttpClient, pathWith } from "../http-client.ts";
 import {
   age,
   formatAtLeast,
@@ -64,9 +64,7 @@ export async function tryLock({ operands, options, output }: Online): Promise<nu
 
 export async function showLock({ operands, options, output }: Online): Promise<void> {
   const client = connect(options);
-  const response = mustSucceed<LockView>(
-    await client.request({ method: "GET", path: lockPath(operands[0]) }),
-  );
+  const response = await getView<LockView>(client, lockPath(operands[0]));
   const { lock, state, mode, availableInMs, delayedBy, queueLength, note, noteAt, revision } = response.body;
   const isMinHold = formatAtLeast(response.body) !== undefined;
   const after = delayedBy === undefined || isMinHold ? undefined : formatEndedHolder(delayedBy);
@@ -82,8 +80,7 @@ export async function showLock({ operands, options, output }: Online): Promise<v
 
 export async function showSemaphore({ operands, options, output }: Online): Promise<void> {
   const client = connect(options);
-  const path = semaphorePath(operands[0]);
-  const response = mustSucceed<SemaphoreView>(await client.request({ method: "GET", path }));
+  const response = await getView<SemaphoreView>(client, semaphorePath(operands[0]));
   const { semaphore, capacity, available, cooling, isSet, queueLength, revision } = response.body;
   const fields = {
     semaphore,
@@ -242,8 +239,7 @@ export async function listAll<Item extends object>(
   let { cursor } = options;
   do {
     const query = { prefix, state, ...filters, limit: String(limit), cursor };
-    const request = { method: "GET", path: pathWith(path, query) } as const;
-    const response = mustSucceed<ListView<Item>>(await client.request(request));
+    const response = await getView<ListView<Item>>(client, pathWith(path, query));
     if (output.format === "json") output.data(response, "");
     else if (output.format === "text") rows.push(...response.body.items.map(row));
     else for (const item of response.body.items) output.line(item, "");

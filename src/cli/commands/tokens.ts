@@ -4,7 +4,7 @@ import { accessSync, chmodSync, constants, readFileSync, statSync, writeFileSync
 import { dirname } from "node:path";
 import { type AccessRole, firstToken, roles } from "../../api/access.ts";
 import { isToken } from "../../api/tokens.ts";
-import type { TokenView, WhoamiView } from "../../api/types.ts";
+import type { ListView, TokenView, WhoamiView } from "../../api/types.ts";
 import { hostTrusting, sleep } from "../../clients/typescript/transport/index.ts";
 import { problemOf } from "../../clients/typescript/values/index.ts";
 import { mustSucceed, type TypedResponse } from "../api-failure.ts";
@@ -96,9 +96,7 @@ export async function setToken({
 async function isUnused(name: string, client: HttpClient): Promise<boolean> {
   const response = await client.request({ method: "GET", path: "/v1/tokens" });
   if (response.status !== 200) return false;
-  return mustSucceed<{ readonly items: readonly TokenView[] }>(response).body.items.every(
-    (one) => one.name !== name,
-  );
+  return mustSucceed<ListView<TokenView>>(response).body.items.every((one) => one.name !== name);
 }
 
 function withoutSecret(response: TypedResponse<TokenView>): TypedResponse<TokenView> {
@@ -183,10 +181,7 @@ function parseGrant(text: string): { readonly role: AccessRole; readonly names: 
 }
 
 export async function listTokens({ options, output }: Online): Promise<void> {
-  const response = await callApi<{ readonly items: readonly TokenView[] }>(options, {
-    method: "GET",
-    path: "/v1/tokens",
-  });
+  const response = await callApi<ListView<TokenView>>(options, { method: "GET", path: "/v1/tokens" });
   const rows = response.body.items.map(({ name, grants, createdAt, expiresAt, ...rest }) => ({
     name,
     grants: grants.map(({ role, names }) => `${role}:${names}`).join(" "),

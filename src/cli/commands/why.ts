@@ -10,7 +10,7 @@ import { loadAttentionFacts, type ReadView, uncheckedWithoutLeader } from "../..
 import { mustSucceed } from "../api-failure.ts";
 import type { Online } from "../declare.ts";
 import { CliError, exitCodes } from "../exit-codes.ts";
-import { connect, type HttpClient, pathWith } from "../http-client.ts";
+import { connect, getView, type HttpClient, pathWith } from "../http-client.ts";
 import { paint } from "../output.ts";
 import { formatTime } from "../times.ts";
 import { fetchLeaderView } from "./cluster.ts";
@@ -64,9 +64,7 @@ async function fetchAttentionFacts(client: HttpClient): Promise<AttentionFacts> 
   };
   try {
     await client.learnMembers();
-    const identity = mustSucceed<WhoamiView>(
-      await client.request({ method: "GET", path: "/v1/whoami" }),
-    ).body;
+    const { body: identity } = await getView<WhoamiView>(client, "/v1/whoami");
     return await loadAttentionFacts(read, { cluster, responders }, scopeOf(identity));
   } catch (error) {
     if (error instanceof CliError && error.failure.exitCode === exitCodes.unavailable) return unchecked;

@@ -60,7 +60,7 @@ export interface HoldingsOptions {
   /** The clone that the agent works in, shown to other clients. */
   readonly clone?: string;
   /** The cluster ends each hold after this long, in case the agent forgets to release it. */
-  readonly maxHoldMs?: number;
+  readonly maxHoldMs?: number | undefined;
   /** Called when the agent loses locks. */
   readonly lost: (losses: readonly LostHolding[]) => void;
 }
@@ -232,7 +232,7 @@ export class Holdings {
         // for such a directory is blocked by this agent, so queuing behind it would deadlock.
         beside: [...this.held, ...this.granted][0]?.lock,
         ...(waits ? {} : { waitMs: 0 }),
-        ...(maxHoldMs === undefined ? {} : { maxHoldMs }),
+        maxHoldMs,
       },
     );
     // A claim ID starts with the ref of its session.

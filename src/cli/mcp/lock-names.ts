@@ -39,7 +39,7 @@ export interface ResolverLocation {
   /** Overrides `folder` as the starting point of the search for the repository. Must exist. */
   readonly root?: string;
   /** Overrides the repository's name. */
-  readonly prefix?: string;
+  readonly prefix?: string | undefined;
 }
 
 /**

@@ -11,7 +11,7 @@ import { deriveController, exchange } from "../../clients/typescript/transport/i
 import { mustSucceed } from "../api-failure.ts";
 import { fetchLeaderView, hasCounts } from "../commands/cluster.ts";
 import { CliError } from "../exit-codes.ts";
-import type { HttpClient } from "../http-client.ts";
+import { type HttpClient, pathWith } from "../http-client.ts";
 
 export interface TopSample {
   readonly cluster: ClusterView;
@@ -198,19 +198,14 @@ async function listPages<Item>(
   path: string,
 ): Promise<{ readonly items: readonly Item[]; readonly isAll: boolean }> {
   const items: Item[] = [];
-  const query = new URLSearchParams({ consistency: "stale", limit: String(pageItems) });
-  if (prefix !== undefined) query.set("prefix", prefix);
+  let cursor: string | undefined;
   for (let page = 0; page < pagesMax; page++) {
-    const request = {
-      method: "GET",
-      path: `${path}?${query.toString()}`,
-      timeoutMs: listMs,
-      signal,
-    } as const;
+    const query = { consistency: "stale", limit: String(pageItems), prefix, cursor };
+    const request = { method: "GET", path: pathWith(path, query), timeoutMs: listMs, signal } as const;
     const { body } = mustSucceed<ListView<Item>>(await client.request(request));
     items.push(...body.items);
     if (body.cursor === undefined) return { items, isAll: true };
-    query.set("cursor", body.cursor);
+    cursor = body.cursor;
   }
   return { items, isAll: false };
 }
