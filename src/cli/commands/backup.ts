@@ -18,7 +18,7 @@ import type { Invocation, Online } from "../declare.ts";
 import type { Examination } from "../doctor/examine.ts";
 import type { RecoverySource } from "../doctor/salvage.ts";
 import { CliError, exitCodes, usageError } from "../exit-codes.ts";
-import { connect } from "../http-client.ts";
+import { connect, getView } from "../http-client.ts";
 import { pathOf } from "../operands.ts";
 import { properties, table } from "../output.ts";
 import { formatStartHint, loadNodeConfig, type NodeCommandOptions } from "./server.ts";
@@ -51,7 +51,7 @@ export async function backup({ operands, options, output }: Online<BackupOptions
   const given = keep === undefined ? backupTargetOf(path, force) : undefined;
   // Probe for a reachable node first, so that during an outage the command fails with the usual message.
   const client = connect(options);
-  const view = mustSucceed<ClusterView>(await client.request({ method: "GET", path: "/v1/cluster" })).body;
+  const { body: view } = await getView<ClusterView>(client, "/v1/cluster");
   const series = { directory: path, clusterName: view.name };
   const earlier = keep === undefined ? [] : listBackups(series);
   const file = keep === undefined ? path : nextBackupPath(series, new Date());
@@ -148,7 +148,7 @@ export async function recover({
     for (const [i, path] of paths.entries()) {
       const copyPath = join(tempDir.path, String(i));
       mkdirSync(copyPath);
-      examined.push(await examineDirectory(path, { path: copyPath, remove: () => undefined }));
+      examined.push(await examineDirectory(path, copyPath));
     }
     const newer = examined.find(({ report }) => report.verdict.kind === "newer-format");
     if (newer !== undefined) throw newerFormatFailure(newer);

@@ -26,7 +26,7 @@ async function withExamination<Result>(
   ]);
   const tempDir = createTempDirectory();
   try {
-    return await inspect(await examineDirectory(path, tempDir));
+    return await inspect(await examineDirectory(path, tempDir.path));
   } finally {
     tempDir.remove();
   }

@@ -83,10 +83,10 @@ function createFolder(): string {
 }
 
 /** Rejects with DataDirectoryError if a process has the directory open, or if that cannot be determined. */
-export async function checkNotHeld(path: string, tempDir: TempDirectory): Promise<void> {
+export async function checkNotHeld(path: string, tempDir: string): Promise<void> {
   const lock = join(path, storeDirectoryName, "LOCK");
   if (!existsSync(lock)) return;
-  const probe = join(tempDir.path, "probe");
+  const probe = join(tempDir, "probe");
   rmSync(probe, { recursive: true, force: true });
   mkdirSync(probe);
   symlinkSync(lock, join(probe, "LOCK"));
@@ -118,14 +118,14 @@ export interface DirectoryCopy {
 }
 
 /** Throws DataDirectoryError or a system error on failure. */
-export function copyDirectory(path: string, tempDir: TempDirectory): DirectoryCopy {
-  const copy = join(tempDir.path, "copy");
+export function copyDirectory(path: string, tempDir: string): DirectoryCopy {
+  const copy = join(tempDir, "copy");
   mkdirSync(copy);
   for (const name of [identityFileName, anchorFileName, storeDirectoryName]) {
     if (existsSync(join(path, name))) copyOne(join(path, name), join(copy, name));
   }
   if (!existsSync(join(path, storeDirectoryName))) return { path: copy, store: undefined };
-  const store = join(tempDir.path, "store");
+  const store = join(tempDir, "store");
   copyOne(join(path, storeDirectoryName), store);
   return { path: copy, store };
 }

@@ -14,7 +14,7 @@ import type { Configuration, Entry, EntryKind, LogIndex } from "../../core/raft/
 import { refOf } from "../../server/frontend/handlers/request/session-ref.ts";
 import { openDatabase } from "../../server/storage/store-check.ts";
 import type { EntryPosition, SnapshotReport } from "./report.ts";
-import { entryPositionOf, recordsOf, type SeenRecord } from "./survey.ts";
+import { entryPositionOf, type IndexRange, recordsOf, type SeenRecord } from "./survey.ts";
 
 /** The first line is a LogHead, followed by one line per entry. */
 export type DumpLine = LogHead | DumpedEntry | UnreadableEntry;
@@ -57,10 +57,7 @@ export const emptyHead: LogHead = { boundary: entryPositionOf(emptyBoundary) };
  * Yields the log's entries. `path` must be a copy of a store, because opening modifies it. Throws the
  * database's error on corruption.
  */
-export async function* dumpLog(
-  path: string,
-  range: { readonly from: LogIndex; readonly to: LogIndex },
-): AsyncGenerator<DumpLine> {
+export async function* dumpLog(path: string, range: IndexRange): AsyncGenerator<DumpLine> {
   const db = await openDatabase(path, false);
   try {
     let head: LogHead | undefined = emptyHead;

@@ -26,14 +26,7 @@ import {
   formatStorageError,
 } from "../../server/storage/failure.ts";
 import { readIdentity } from "../../server/storage/identity.ts";
-import {
-  checkNotHeld,
-  copyDirectory,
-  type DirectoryCopy,
-  isOutOfSpace,
-  outOfSpaceError,
-  type TempDirectory,
-} from "./copy.ts";
+import { checkNotHeld, copyDirectory, type DirectoryCopy, isOutOfSpace, outOfSpaceError } from "./copy.ts";
 import type {
   AnchorReport,
   AnchorSlotReport,
@@ -66,7 +59,7 @@ export interface Examination {
  * Rejects with DataDirectoryError if the path is not a data directory, is unreadable, or is in use by a
  * process. The caller removes `tempDir`.
  */
-export async function examineDirectory(dataPath: string, tempDir: TempDirectory): Promise<Examination> {
+export async function examineDirectory(dataPath: string, tempDir: string): Promise<Examination> {
   const path = resolve(dataPath);
   try {
     if (!statSync(path).isDirectory()) throw new DataDirectoryError("unusable", `${path} is not a directory`);
@@ -226,7 +219,7 @@ function latentCorruption({ kind }: DoctorVerdict, survey: StoreSurvey | undefin
 async function tryStart(path: string, task: StoreTask) {
   const { lines, code, signal, stderr } = await runStoreTask(task);
   assert(signal !== null || code === 0, "the trial start exits cleanly or by a signal", { stderr });
-  const own = restorePaths(path, task);
+  const own = (text: string): string => restorePaths(text, path, task);
   const parseLine = <Parsed>(line: string): Parsed =>
     JSON.parse(line, (_, value: unknown) => (typeof value === "string" ? own(value) : value)) as Parsed;
   const [first, second] = lines;
@@ -238,15 +231,10 @@ async function tryStart(path: string, task: StoreTask) {
   return { tried, survey: second === undefined ? undefined : parseLine<StoreSurvey>(second) };
 }
 
-/**
- * Returns a function that rewrites the paths in a message to point to the original directory instead of the
- * copies.
- */
-function restorePaths(path: string, { copy, store }: StoreTask): (text: string) => string {
-  return (text) => {
-    const own = text.replaceAll(copy, path);
-    return store === undefined ? own : own.replaceAll(store, join(path, storeDirectoryName));
-  };
+/** Rewrites the paths in a message to point to the original directory instead of the copies. */
+function restorePaths(text: string, path: string, { copy, store }: StoreTask): string {
+  const own = text.replaceAll(copy, path);
+  return store === undefined ? own : own.replaceAll(store, join(path, storeDirectoryName));
 }
 
 /**

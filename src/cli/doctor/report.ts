@@ -60,10 +60,7 @@ export interface AnchorSlotReport {
 }
 
 /** Everything that could be read from the store. `faults` lists what is missing or unreadable. */
-export interface StoreReport {
-  readonly step?: number | undefined;
-  readonly term?: number | undefined;
-  readonly vote?: string | undefined;
+export interface StoreReport extends Partial<AnchorSlotReport> {
   /** The log starts after this entry. */
   readonly boundary: EntryPosition;
   /** The latest snapshot recorded in the store. */

@@ -105,13 +105,15 @@ export async function surveyStore(path: string, indexes: readonly LogIndex[]): P
   return { summary, positions };
 }
 
+export type IndexRange = { readonly from: LogIndex; readonly to: LogIndex };
+
 /**
  * Yields the records in key order, decoding only the entries in `from … to`. Throws the database's error on
  * corruption.
  */
 export async function* recordsOf(
   db: StoreDatabase,
-  range: { readonly from: LogIndex; readonly to: LogIndex } = { from: 0, to: Number.MAX_SAFE_INTEGER },
+  range: IndexRange = { from: 0, to: Number.MAX_SAFE_INTEGER },
 ): AsyncGenerator<SeenRecord> {
   let { from } = range;
   for await (const [key, value] of db.iterator({ fillCache: false })) {
@@ -122,11 +124,7 @@ export async function* recordsOf(
   }
 }
 
-function recordOf(
-  key: Uint8Array,
-  value: Uint8Array,
-  range: { readonly from: LogIndex; readonly to: LogIndex },
-): SeenRecord {
+function recordOf(key: Uint8Array, value: Uint8Array, range: IndexRange): SeenRecord {
   const bytes = key.length + value.length;
   let index: LogIndex | undefined;
   try {
