@@ -28,7 +28,7 @@ export function completionOf(program: Command) {
     if (shell === undefined)
       throw usageError(`unsupported shell ${operands[0]}: expected one of ${shells.join(", ")}`);
     const script = completionScript(shell, program);
-    output.data({ text: JSON.stringify({ shell, script }), body: { shell, script } }, script);
+    output.line({ shell, script }, script);
   };
 }
 

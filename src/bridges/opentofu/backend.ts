@@ -4,7 +4,7 @@
  * or none, rejects the run: after "no state", OpenTofu would create all resources again.
  */
 import { encodeLockName } from "../../api/names.ts";
-import type { LockView, SessionView } from "../../api/types.ts";
+import type { BlockerView, LockView, SessionView } from "../../api/types.ts";
 import { shellQuote } from "../../base/shell-quote.ts";
 import { createHoldfast, type Holdfast } from "../../clients/typescript/holdfast.ts";
 import { failureOf, namedSessionId } from "../../clients/typescript/protocol/index.ts";
@@ -163,14 +163,8 @@ export class Backend {
   }
 }
 
-interface Blocker {
-  readonly label?: string;
-  readonly sessionRef?: string;
-  readonly metadata?: Readonly<Record<string, string>>;
-}
-
 /** Describes a holder as a run. Without one, the lock is in lock-delay or hand-back. */
-function holderOf({ label, sessionRef, metadata }: Blocker = {}): StateLockInfo {
+function holderOf({ label, sessionRef, metadata }: Partial<BlockerView> = {}): StateLockInfo {
   if (label?.startsWith(holderPrefix)) return { ID: label.slice(holderPrefix.length), ...metadata };
   const who = label || sessionRef || "lock-delay";
   return { ID: who, Who: who };

@@ -44,6 +44,7 @@ export async function acquire({ operands, options, output }: Online<AcquireOptio
   const file = claimFile === undefined ? undefined : new ClaimFile(claimFile);
   let session: ClientSession | undefined;
   let held: HeldClaim | undefined;
+  let isWaitReported = false;
   try {
     if (holder !== undefined) session = await openNamed(client, { name: holder, ttlMs, label, signal });
     else if (id === undefined) session = await openSession(client, { ttlMs, label, signal });
@@ -63,12 +64,14 @@ export async function acquire({ operands, options, output }: Online<AcquireOptio
       owner: holder === undefined || isOnlyPermits(wanted) ? undefined : namedOwnerId(holder),
       signal,
       beforeRequest: (claimId) => file?.write({ ...ids, claimId, endpoints: client.endpoints }),
-      waiting: onFirst((waiting) => {
+      waiting: (waiting) => {
+        if (isWaitReported) return;
+        isWaitReported = true;
         output.note("waiting", formatWaiting(name, waiting), waiting);
         void client.learnMembers();
-      }),
+      },
     });
-    output.data({ text: JSON.stringify(held.view), body: held.view }, formatHeld(held, name));
+    output.line(held.view, formatHeld(held, name));
     const { claimId, fence } = held.hold;
     if (options.keep !== true) {
       await refresh(session, claimId);
@@ -88,14 +91,6 @@ export async function acquire({ operands, options, output }: Online<AcquireOptio
   }
   stop.watchStdin();
   return keep({ client, output, session, held, signal });
-}
-
-function onFirst<T>(act: (value: T) => void): (value: T) => void {
-  let isDone = false;
-  return (value) => {
-    if (!isDone) act(value);
-    isDone = true;
-  };
 }
 
 function checkOptions(options: AcquireOptions): void {

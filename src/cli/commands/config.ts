@@ -103,7 +103,7 @@ export async function configShow(
   ]);
   const text = aligned(rows).join("\n");
   if (output.format === "ndjson") for (const value of shown) output.line(value, text);
-  else output.data({ text: JSON.stringify({ file, values: shown }), body: { file, values: shown } }, text);
+  else output.line({ file, values: shown }, text);
 }
 
 /** Sorts values in the conventional order of a cluster file: cluster name, members, everything else. */

@@ -67,7 +67,7 @@ export async function members({ options, output }: Online): Promise<void> {
 /** A requested membership change: the IDs of the joining and leaving members, and the API request. */
 interface RequestedChange {
   readonly joiningId?: string;
-  readonly leavingId?: string;
+  readonly leavingId?: string | undefined;
   readonly request: ApiRequest;
 }
 
@@ -85,12 +85,7 @@ async function addMember(invocation: Online<JoinOptions>, joiningId = "", leavin
   if (peer !== undefined && http !== undefined && unchecked !== true)
     await checkReachable(joiningId, { peer, http }, timeout);
   const body = { id: joiningId, replaces: leavingId, incarnation, peer, http };
-  const requested = {
-    joiningId,
-    ...(leavingId === undefined ? {} : { leavingId }),
-    request: { method: "POST", path, body },
-  } as const;
-  return change(requested, invocation);
+  return change({ joiningId, leavingId, request: { method: "POST", path, body } }, invocation);
 }
 
 export function remove(invocation: Online<ChangeOptions>): Promise<void> {

@@ -13,7 +13,7 @@ import { usageError } from "../exit-codes.ts";
 import { type ApiResponse, callApi, connect } from "../http-client.ts";
 import { age } from "../messages.ts";
 import { sessionIdOf } from "../operands.ts";
-import { aligned, jsonOf, properties } from "../output.ts";
+import { aligned, properties } from "../output.ts";
 import { type ListOptions, listAll } from "./resources.ts";
 
 export interface CreateOptions {
@@ -135,9 +135,8 @@ async function killOfToken({ options, output }: Online<KillOptions>, name: strin
     ended += body.ended;
     left = body.left;
   }
-  const all = { name, ended, left };
   const text = `killed ${ended} ${ended === 1 ? "session" : "sessions"} of token ${name}`;
-  output.data({ text: jsonOf(all), body: all }, text);
+  output.line({ name, ended, left }, text);
 }
 
 /**

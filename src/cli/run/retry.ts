@@ -2,6 +2,7 @@
  * Limits how long a run retries the requests that follow its command's exit, and explains their result.
  */
 
+import type { ReportLimits } from "../../clients/typescript/protocol/index.ts";
 import {
   type ClientSession,
   type FinishResult,
@@ -22,12 +23,6 @@ export type RetryOutcome =
   | { readonly kind: "lost"; readonly detail: string }
   /** No node confirmed the request. The claim will end when its session does. */
   | { readonly kind: "undecided"; readonly detail: string; readonly leftMs: number };
-
-/** The limits of one try. */
-export interface RetryLimits {
-  readonly timeoutMs: number;
-  readonly signal: AbortSignal;
-}
 
 interface Retrying {
   readonly session: ClientSession;
@@ -64,7 +59,7 @@ function soonAfter(stopped: AbortSignal, host: ClientHost): AbortSignal {
  */
 export async function retryUntilDecided(
   { session, stopped, cleanup, isHeld }: Retrying,
-  send: (limits: RetryLimits) => Promise<ApiResponse>,
+  send: (limits: Required<ReportLimits>) => Promise<ApiResponse>,
 ): Promise<RetryOutcome> {
   const signal = soonAfter(stopped, session.clock.host);
   const { clock } = session;
