@@ -110,6 +110,9 @@ const revoke = {
 const mode = { type: "string", enum: ["exclusive", "shared"] } as const;
 const claimIdentity = { claimId: text, sessionRef } as const;
 const resources = listOf(ref("Resource"));
+const changedResources = listOf({
+  oneOf: [shape({ lock: text, mode }), shape({ semaphore: text }, { permits: count })],
+});
 
 const delayedBy = {
   ...shape({ claimId: text, sessionRef, label: text, reason: text }, { token, owner: text, note: text }),
@@ -603,9 +606,7 @@ export const responseSchemas = {
       revision,
       at: wallTime,
       state: { type: "string", enum: ["waiting", "held", "ended"], description: "New state of the claim." },
-      resources: listOf({
-        oneOf: [shape({ lock: text, mode }), shape({ semaphore: text }, { permits: count })],
-      }),
+      resources: changedResources,
       label: text,
       ...claimIdentity,
     },
@@ -629,9 +630,7 @@ export const responseSchemas = {
       at: wallTime,
       state: { type: "string", enum: ["revoked"] },
       revoke: shape(revoke),
-      resources: listOf({
-        oneOf: [shape({ lock: text, mode }), shape({ semaphore: text }, { permits: count })],
-      }),
+      resources: changedResources,
       label: text,
       ...claimIdentity,
     },

@@ -64,9 +64,7 @@ const permits = {
   description: "Number of permits, granted all at once. Default: 1.",
 } as const;
 const capacity = {
-  type: "integer",
-  minimum: 1,
-  maximum: permitsMax,
+  ...permits,
   description:
     "Creates the semaphore with this capacity if it does not exist. If it exists, the value must match its current capacity.",
 } as const;
@@ -252,6 +250,7 @@ export const removeNotesBody = object({
   olderThanMs: duration("Matches notes written at least this long ago."),
 });
 
+const reason = { type: "string", minLength: 1, maxLength: labelMax } as const;
 const holdFence = { type: "integer", minimum: 0, maximum: Number.MAX_SAFE_INTEGER } as const;
 
 export const revokeBody = object(
@@ -259,12 +258,7 @@ export const revokeBody = object(
     inMs: duration("Grace period before the hold ends. Default: 0, which ends the hold immediately.", {
       maximum: yearMs,
     }),
-    reason: {
-      type: "string",
-      minLength: 1,
-      maxLength: labelMax,
-      description: "Shown to the holder, along with the name of your access token.",
-    },
+    reason: { ...reason, description: "Shown to the holder, along with the name of your access token." },
     holderIsGone: {
       type: "boolean",
       description:
@@ -278,24 +272,14 @@ export const revokeBody = object(
 export const endHandBackBody = object(
   {
     fence: { ...holdFence, description: "Fencing token of the ended hold, from the resource's `handBacks`." },
-    reason: {
-      type: "string",
-      minLength: 1,
-      maxLength: labelMax,
-      description: "Logged, along with the name of your access token.",
-    },
+    reason: { ...reason, description: "Logged, along with the name of your access token." },
   },
   ["fence", "reason"],
 );
 
 export const killSessionBody = object(
   {
-    reason: {
-      type: "string",
-      minLength: 1,
-      maxLength: labelMax,
-      description: "Shown to clients that use the session after it has ended.",
-    },
+    reason: { ...reason, description: "Shown to clients that use the session after it has ended." },
     holderIsGone: {
       type: "boolean",
       description:
@@ -560,6 +544,15 @@ export const removeMemberBody = object({
   dryRun: { type: "boolean", description: "Previews the result without changing anything." },
 });
 
+/** Numbers in a query arrive as strings. */
+function queryNumber(digitsMax: number, description: string) {
+  return { type: "string", pattern: `^[0-9]{1,${digitsMax}}$`, description } as const;
+}
+
+function queryFlag(description: string) {
+  return { type: "string", enum: ["true", "false"], description } as const;
+}
+
 const consistency = {
   type: "string",
   enum: ["linearizable", "stale"],
@@ -571,32 +564,23 @@ export const readQuery = object({ consistency });
 
 export const resourceQuery = object({
   consistency,
-  fence: {
-    type: "string",
-    pattern: "^[0-9]{1,16}$",
-    description: "Lists only the holder with this fencing token.",
-  },
+  fence: queryNumber(16, "Lists only the holder with this fencing token."),
 });
 
 export const oldestQuery = object({
   consistency,
-  limit: {
-    type: "string",
-    pattern: "^[0-9]{1,3}$",
-    description: "Maximum entries per list, 1 to 100. Default: 20.",
-  },
+  limit: queryNumber(3, "Maximum entries per list, 1 to 100. Default: 20."),
 });
 
-/** Numbers in a query arrive as strings. */
 export const pollQuery = object({
   consistency,
-  pollMs: { type: "string", pattern: "^[0-9]{1,5}$", description: `Long-poll timeout, 0 to ${pollMsMax}.` },
+  pollMs: queryNumber(5, `Long-poll timeout, 0 to ${pollMsMax}.`),
 });
 
 const page = {
   consistency,
   cursor: { type: "string", maxLength: 1_024, description: "The `cursor` returned with the previous page." },
-  limit: { type: "string", pattern: "^[0-9]{1,4}$", description: "Page size, 1 to 1000. Default: 100." },
+  limit: queryNumber(4, "Page size, 1 to 1000. Default: 100."),
 } as const;
 
 const contains = {
@@ -625,11 +609,7 @@ export const lockListQuery = object({
 export const noteListQuery = object({
   ...page,
   ...noteFilters,
-  olderThanMs: {
-    type: "string",
-    pattern: "^[0-9]{1,15}$",
-    description: "Matches notes written at least this long ago.",
-  },
+  olderThanMs: queryNumber(15, "Matches notes written at least this long ago."),
 });
 
 export const semaphoreListQuery = object({
@@ -639,47 +619,27 @@ export const semaphoreListQuery = object({
 });
 
 export const sessionClaimsQuery = object({
-  since: {
-    type: "string",
-    pattern: "^[0-9]{1,15}$",
-    description: "The `revision` of the previous response. Default: 0, which returns all known claims.",
-  },
-  pollMs: {
-    type: "string",
-    pattern: "^[0-9]{1,5}$",
-    description: `Long-poll timeout, 0 to ${pollMsMax}. Default: ${pollMsMax}.`,
-  },
+  since: queryNumber(
+    15,
+    "The `revision` of the previous response. Default: 0, which returns all known claims.",
+  ),
+  pollMs: queryNumber(5, `Long-poll timeout, 0 to ${pollMsMax}. Default: ${pollMsMax}.`),
 });
 
 export const changesQuery = object({
   prefix: { type: "string", maxLength: 512, description: "Name prefix." },
   name: { type: "string", maxLength: 512, description: "Name of one lock or semaphore." },
-  since: {
-    type: "string",
-    pattern: "^[0-9]{1,15}$",
-    description: "The `revision` of the previous response. If omitted, only future changes are returned.",
-  },
-  pollMs: {
-    type: "string",
-    pattern: "^[0-9]{1,5}$",
-    description: `How long to wait for a change, 0 to ${pollMsMax}. Default: 0.`,
-  },
-  last: {
-    type: "string",
-    pattern: "^[0-9]{1,4}$",
-    description:
-      "Immediately returns this many of the most recent changes, 1 to 1000. Use instead of `since`.",
-  },
-  values: {
-    type: "string",
-    enum: ["true", "false"],
-    description: "Includes the `value` of Redis strings, and reports each new value as a `held` change.",
-  },
-  eager: {
-    type: "string",
-    enum: ["true", "false"],
-    description: "Responds as soon as a change occurs, instead of batching changes for 20 ms.",
-  },
+  since: queryNumber(
+    15,
+    "The `revision` of the previous response. If omitted, only future changes are returned.",
+  ),
+  pollMs: queryNumber(5, `How long to wait for a change, 0 to ${pollMsMax}. Default: 0.`),
+  last: queryNumber(
+    4,
+    "Immediately returns this many of the most recent changes, 1 to 1000. Use instead of `since`.",
+  ),
+  values: queryFlag("Includes the `value` of Redis strings, and reports each new value as a `held` change."),
+  eager: queryFlag("Responds as soon as a change occurs, instead of batching changes for 20 ms."),
 });
 
 export const timestampPattern =
@@ -696,27 +656,11 @@ const historyFilters = {
   until: timestamp("Matches claims that were requested at or before this time."),
   at: timestamp("Matches claims that were waiting or held at this time."),
   token: { type: "string", minLength: 1, maxLength: 256, description: "Name of the claim's access token." },
-  fence: { type: "string", pattern: "^[0-9]{1,16}$", description: "Fencing token of the hold." },
-  group: {
-    type: "string",
-    enum: ["true", "false"],
-    description: "Treats `name` as a group from the statistics, such as `orders/*`.",
-  },
-  failed: {
-    type: "string",
-    enum: ["true", "false"],
-    description: "Lists only holds that were lost, or whose work failed or was terminated.",
-  },
-  live: {
-    type: "string",
-    enum: ["true", "false"],
-    description: "Includes the claims that are still waiting or held.",
-  },
-  local: {
-    type: "string",
-    enum: ["true", "false"],
-    description: "Does not fill this node's gaps from other members.",
-  },
+  fence: queryNumber(16, "Fencing token of the hold."),
+  group: queryFlag("Treats `name` as a group from the statistics, such as `orders/*`."),
+  failed: queryFlag("Lists only holds that were lost, or whose work failed or was terminated."),
+  live: queryFlag("Includes the claims that are still waiting or held."),
+  local: queryFlag("Does not fill this node's gaps from other members."),
 } as const;
 
 export const historyStatsQuery = object({ ...historyFilters, limit: page.limit });
@@ -724,11 +668,7 @@ export const historyStatsQuery = object({ ...historyFilters, limit: page.limit }
 export const historyQuery = object({
   ...historyFilters,
   contains,
-  latest: {
-    type: "string",
-    enum: ["true", "false"],
-    description: "Lists only the newest claim of each name on a page.",
-  },
+  latest: queryFlag("Lists only the newest claim of each name on a page."),
   cursor: { ...page.cursor, pattern: "^[0-9]{1,15}\\.[0-9]{1,10}$" },
   limit: page.limit,
 });
@@ -746,22 +686,17 @@ export const jobListQuery = object({
 });
 
 export const clusterQuery = object({
-  afterTerm: {
-    type: "string",
-    pattern: "^[0-9]{1,15}$",
-    description: "Long-polls until this node learns of a leader in a term greater than this value.",
-  },
+  afterTerm: queryNumber(
+    15,
+    "Long-polls until this node learns of a leader in a term greater than this value.",
+  ),
   member: {
     type: "string",
     maxLength: 64,
     description:
       "With `afterTerm`: also responds once the follower with this ID is down or has been silent for 2.5 s.",
   },
-  pollMs: {
-    type: "string",
-    pattern: "^[0-9]{1,5}$",
-    description: `With \`afterTerm\`: how long to wait, 0 to ${pollMsMax}. Default: ${pollMsMax}.`,
-  },
+  pollMs: queryNumber(5, `With \`afterTerm\`: how long to wait, 0 to ${pollMsMax}. Default: ${pollMsMax}.`),
 });
 
 export const noQuery = object({});
