@@ -714,6 +714,8 @@ export type RouteMatch =
   | { readonly kind: "wrong-method"; readonly allow: readonly string[] }
   | { readonly kind: "none" };
 
+export type MatchedRoute = Extract<RouteMatch, { readonly kind: "route" }>;
+
 /** All routes that share one path. */
 interface PathRoutes {
   readonly prefix: string;
@@ -732,13 +734,13 @@ const pathsWithParam = pathGroups.filter(({ param }) => param !== undefined);
 function groupByPath(): readonly PathRoutes[] {
   const paths = [...new Set(routeIds.map((id) => routes[id].path))];
   return paths.map((path) => {
-    const own = routeIds.filter((id) => routes[id].path === path);
-    const plain = new Map(
-      own
-        .filter((id) => routeOf(id).verb === undefined)
-        .flatMap((id) => methodsOf(id).map((method) => [method, id])),
-    );
-    const verbs = new Map(own.flatMap((id) => [[routeOf(id).verb, id] as const]).filter(hasVerb));
+    const plain = new Map<string, RouteId>();
+    const verbs = new Map<string, RouteId>();
+    for (const id of routeIds.filter((each) => routes[each].path === path)) {
+      const { verb } = routeOf(id);
+      if (verb !== undefined) verbs.set(verb, id);
+      else for (const method of methodsOf(id)) plain.set(method, id);
+    }
     const methods = new Set<string>([...plain.keys(), ...(verbs.size > 0 ? ["POST"] : [])]);
     const brace = path.indexOf("{");
     return {
@@ -750,10 +752,6 @@ function groupByPath(): readonly PathRoutes[] {
       allow: [...methods].sort(),
     };
   });
-}
-
-function hasVerb(pair: readonly [string | undefined, RouteId]): pair is readonly [string, RouteId] {
-  return pair[0] !== undefined;
 }
 
 /** Finds the route for a request. `rawPath` is the undecoded path, without the query. */

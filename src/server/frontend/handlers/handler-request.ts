@@ -1,5 +1,5 @@
 /** The request that `dispatch.ts` passes to a handler. A batch creates one per operation. */
-import type { RouteId, RouteMatch } from "../../../api/routes.ts";
+import type { MatchedRoute, RouteId } from "../../../api/routes.ts";
 import type { Identified } from "../listener/authenticate.ts";
 import type {
   ClientConnection,
@@ -20,7 +20,7 @@ export type NodeRoute = Exclude<
 
 export interface HandlerRequest {
   readonly request: HttpRequest;
-  readonly match: Extract<RouteMatch, { readonly kind: "route" }> & { readonly id: NodeRoute };
+  readonly match: MatchedRoute & { readonly id: NodeRoute };
   /** The raw path and query. */
   readonly target: string;
   /** The result of `authorize` for the caller. */

@@ -3,14 +3,14 @@
  * contain secrets, and never delay a request.
  */
 import { isAllowed } from "../../../../api/access.ts";
-import { type RouteId, type RouteMatch, routeOf } from "../../../../api/routes.ts";
+import { type MatchedRoute, type RouteId, routeOf } from "../../../../api/routes.ts";
 import type { AuditEntry } from "../contract.ts";
 import type { HttpContext } from "../exchange.ts";
 import { keptSessionId, refOf } from "./session-ref.ts";
 
 export function audit(
   { options }: HttpContext,
-  { id, param }: Extract<RouteMatch, { kind: "route" }>,
+  { id, param }: MatchedRoute,
   fields: Omit<AuditEntry, "did" | "on">,
 ): void {
   const { needs } = routeOf(id);

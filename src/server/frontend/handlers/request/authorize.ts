@@ -5,7 +5,7 @@
 import { type AccessRole, allNames, type Caller, hasRole } from "../../../../api/access.ts";
 import { decodePathPart } from "../../../../api/names.ts";
 import { routeResponses } from "../../../../api/route-responses.ts";
-import { type RouteId, type RouteMatch, routeOf } from "../../../../api/routes.ts";
+import { type MatchedRoute, type RouteId, routeOf } from "../../../../api/routes.ts";
 import {
   accessDenialOf,
   expiredToken,
@@ -34,10 +34,7 @@ export interface Authorization {
   readonly needsConfirmedRead: boolean;
 }
 
-export function authorize(
-  identified: Identified,
-  match: Extract<RouteMatch, { kind: "route" }>,
-): Authorization {
+export function authorize(identified: Identified, match: MatchedRoute): Authorization {
   if ("problem" in identified)
     return { caller: { grants: [] }, problem: identified.problem, needsConfirmedRead: false };
   const { caller } = identified;
@@ -52,10 +49,7 @@ export interface RouteRejection {
   readonly needsConfirmedRead: boolean;
 }
 
-export function routeRejectionOf(
-  caller: Caller,
-  match: Extract<RouteMatch, { kind: "route" }>,
-): RouteRejection | undefined {
+export function routeRejectionOf(caller: Caller, match: MatchedRoute): RouteRejection | undefined {
   const { by } = routeResponses[match.id];
   const needsCluster = by === "read" || by === "write";
   const { isUnsure = false, realm } = caller;
@@ -73,7 +67,7 @@ export function routeRejectionOf(
 export function rejectAfterConfirmedRead(
   exchange: Exchange,
   identify: () => Identified,
-  match: Extract<RouteMatch, { kind: "route" }>,
+  match: MatchedRoute,
 ): void {
   exchange.readConfirmed(() => {
     const identified = identify();
@@ -88,13 +82,7 @@ export function rejectAfterConfirmedRead(
  */
 export function reauthorize(
   exchange: Exchange,
-  {
-    identify,
-    match,
-  }: {
-    readonly identify: () => Identified;
-    readonly match: Extract<RouteMatch, { kind: "route" }>;
-  },
+  { identify, match }: { readonly identify: () => Identified; readonly match: MatchedRoute },
 ): Caller | undefined {
   const identified = identify();
   if ("caller" in identified) {
@@ -109,10 +97,7 @@ export function reauthorize(
  * Returns an error if the caller lacks the role for this route. Names in the body are checked when they are
  * parsed (`demandRole`).
  */
-function missingPermission(
-  caller: Caller,
-  { id, param }: Extract<RouteMatch, { kind: "route" }>,
-): Problem | undefined {
+function missingPermission(caller: Caller, { id, param }: MatchedRoute): Problem | undefined {
   const { needs, path, isOfAll = false } = routeOf(id);
   if (needs === "none") return undefined;
   if (isBarredByExpiry(caller, id)) return expiredToken;
