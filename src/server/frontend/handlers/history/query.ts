@@ -7,10 +7,8 @@ import type { HistoryQuery, NameFilter, NameSet, Position, Present } from "../..
 import { groupOf, stemOf } from "../../../history/name-sets.ts";
 import type { HoldfastNode } from "../../../node/contract.ts";
 import { invalid } from "../render/problems.ts";
-import { createTextFilter } from "../request/contains.ts";
+import { createTextFilter, parseLimit } from "../request/list-params.ts";
 
-const limitMax = 1_000;
-const defaultLimit = 100;
 /** A client whose clock is ahead must still find the live claims at what it takes for the present. */
 const clientAheadMs = 300_000;
 
@@ -24,8 +22,7 @@ export function parseQuery(parameters: HistoryRequest, caller: Caller, present: 
     throw invalid("group", "requires a `name` such as orders/*");
   if (at !== undefined && (parameters.since ?? parameters.until) !== undefined)
     throw invalid("at", "cannot be combined with `since` or `until`");
-  const limit = Number(parameters.limit ?? defaultLimit);
-  if (limit < 1 || limit > limitMax) throw invalid("limit", `must be between 1 and ${limitMax}`);
+  const limit = parseLimit(parameters.limit);
   const sinceWallMs = since === undefined ? 0 : parseTime(at === undefined ? "since" : "at", since);
   const untilWallMs = until === undefined ? Infinity : parseTime("until", until);
   if (untilWallMs < sinceWallMs) throw invalid("until", "must not be before `since`");

@@ -9,6 +9,7 @@ import type { View } from "../../../node/contract.ts";
 import type { Exchange } from "../exchange.ts";
 import { type ResponseBudget, renderWithinBudget } from "../load-shedding/response-budget.ts";
 import { scheduleScan } from "../load-shedding/scans.ts";
+import { parseLimit } from "../request/list-params.ts";
 import { invalid } from "./problems.ts";
 
 export interface Page {
@@ -17,13 +18,9 @@ export interface Page {
   readonly limit: number;
 }
 
-const limitDefault = 100;
-const limitMax = 1_000;
-
 function parsePage(exchange: Exchange<RouteWithQuery<"cursor">>): Page {
   const { cursor, limit } = exchange.request.query;
-  const count = limit === undefined ? limitDefault : Number(limit);
-  if (count < 1 || count > limitMax) throw invalid("limit", `must be between 1 and ${limitMax}`);
+  const count = parseLimit(limit);
   return { after: cursor === undefined ? undefined : keyOfCursor(cursor), limit: count };
 }
 

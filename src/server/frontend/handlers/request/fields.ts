@@ -150,13 +150,10 @@ export function metadataOf(
   return pairs;
 }
 
-/**
- * Validates a string that will appear in logs and terminals. Returns the error as a sentence fragment ("must
- * be …"), or undefined if the string is valid.
- */
-export function validatePlainText(text: string): string | undefined {
-  const isPlain = isWellFormed(text) && !/\p{Cc}/u.test(text);
-  return isPlain ? undefined : "must be well-formed Unicode without control characters";
+/** Validates a string that will appear in logs and terminals. */
+export function checkPlainText(path: string, text: string): void {
+  if (!isWellFormed(text) || /\p{Cc}/u.test(text))
+    throw invalid(path, "must be well-formed Unicode without control characters");
 }
 
 // ---- acquire requests -------------------------------------------------------------------------------------
@@ -283,9 +280,8 @@ export function acquireProposal(
 function checkWord(path: string, word: string | undefined): void {
   if (word === undefined) return;
   // The schema counts code points, but the log format counts UTF-16 code units.
-  const isLong = word.length > wordUnitsMax;
-  const error = isLong ? `must be at most ${wordUnitsMax} UTF-16 code units` : validatePlainText(word);
-  if (error !== undefined) throw invalid(path, error);
+  if (word.length > wordUnitsMax) throw invalid(path, `must be at most ${wordUnitsMax} UTF-16 code units`);
+  checkPlainText(path, word);
 }
 
 const wordUnitsMax = 128;

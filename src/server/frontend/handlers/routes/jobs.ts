@@ -17,13 +17,10 @@ import type { Exchange } from "../exchange.ts";
 import { scheduleScan } from "../load-shedding/scans.ts";
 import { jobView } from "../render/jobs.ts";
 import { problemForOutcome } from "../render/outcomes.ts";
-import { invalid } from "../render/problems.ts";
 import { wallTime } from "../render/views.ts";
-import { createTextFilter } from "../request/contains.ts";
 import { nameParam } from "../request/fields.ts";
+import { createTextFilter, parseLimit } from "../request/list-params.ts";
 
-const limitDefault = 100;
-const limitMax = 1_000;
 /** A job with all its runs typically takes 3 KB. */
 const pageMax = 250;
 
@@ -44,9 +41,7 @@ const groups: Readonly<Record<JobState, string>> = { overdue: "0", failing: "1",
 export function listJobs(exchange: Exchange<"list-jobs">): void {
   const { caller, query } = exchange.request;
   const { prefix = "", cursor = "", limit: given } = query;
-  const requested = Number(given ?? limitDefault);
-  if (requested < 1 || requested > limitMax) throw invalid("limit", `must be between 1 and ${limitMax}`);
-  const limit = Math.min(requested, pageMax);
+  const limit = Math.min(parseLimit(given), pageMax);
   const after = Buffer.from(cursor, "base64url").toString();
   const mayRead = createRoleFilter(caller, "read");
   const matches = createTextFilter(query.contains);

@@ -13,8 +13,8 @@ import type { View } from "../../../node/contract.ts";
 import type { Exchange } from "../exchange.ts";
 import { type ResponseBudget, renderWithinBudget } from "../load-shedding/response-budget.ts";
 import { scheduleScan } from "../load-shedding/scans.ts";
-import { invalid } from "../render/problems.ts";
 import { summaryOf } from "../render/resource-views.ts";
+import { parseLimit } from "../request/list-params.ts";
 
 const limitDefault = 20;
 const limitMax = 100;
@@ -29,8 +29,7 @@ const cacheEntriesMax = 20;
 export function getOldest(exchange: Exchange<"get-oldest">): void {
   const { query, caller } = exchange.request;
   const { limit, consistency } = query;
-  const count = Number(limit ?? limitDefault);
-  if (count < 1 || count > limitMax) throw invalid("limit", `must be between 1 and ${limitMax}`);
+  const count = parseLimit(limit, limitDefault, limitMax);
   const cache = exchange.context.oldestCache;
   const key = JSON.stringify([caller.grants, count]);
   const cachedResponse = ({ revision }: View): OldestView | undefined => {

@@ -8,7 +8,7 @@ import type { View } from "../../../node/contract.ts";
 import type { Exchange } from "../exchange.ts";
 import { respondWithPage } from "../render/pagination.ts";
 import { freeLockView, lockStateOf, lockSummary, semaphoreSummary } from "../render/resource-views.ts";
-import { createTextFilter } from "../request/contains.ts";
+import { createTextFilter } from "../request/list-params.ts";
 
 interface NameFilter {
   readonly isWanted: (name: string) => boolean;

@@ -10,7 +10,7 @@ import { claimUnknown, problemForOutcome } from "../render/outcomes.ts";
 import { invalid, olderMembers } from "../render/problems.ts";
 import { claimView } from "../render/views.ts";
 import { demandRole } from "../request/authorize.ts";
-import { claimIdParam, findReadableClaim, nameParam, validatePlainText } from "../request/fields.ts";
+import { checkPlainText, claimIdParam, findReadableClaim, nameParam } from "../request/fields.ts";
 
 /** Appends the operator's token name to the reason, so that the holder knows whom to contact. */
 function reasonOf({ name }: Caller, reason: string): string {
@@ -20,8 +20,7 @@ function reasonOf({ name }: Caller, reason: string): string {
 export function revokeClaim(exchange: Exchange<"revoke-claim">): void {
   const requestedId = claimIdParam(exchange);
   const { reason, inMs = 0, holderIsGone = false, fence } = exchange.request.body;
-  const error = validatePlainText(reason);
-  if (error !== undefined) throw invalid("/reason", error);
+  checkPlainText("/reason", reason);
   exchange.readConfirmed((confirmed) => {
     if (confirmed.state.version < revokeVersion) return exchange.problem(olderMembers("`:revoke` requires"));
     const claim = findReadableClaim(exchange, requestedId, confirmed);
@@ -49,8 +48,7 @@ export function endHandBack(exchange: Exchange<"end-hand-back">): void {
   const given = nameParam(exchange);
   const { caller, body } = exchange.request;
   const { reason, fence } = body;
-  const error = validatePlainText(reason);
-  if (error !== undefined) throw invalid("/reason", error);
+  checkPlainText("/reason", reason);
   exchange.readConfirmed((confirmed) => {
     const { state } = confirmed;
     if (state.version < revokeByFenceVersion)

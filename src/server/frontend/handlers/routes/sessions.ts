@@ -23,15 +23,15 @@ import {
   sessionClaims,
   sessionView,
 } from "../render/views.ts";
-import { createTextFilter } from "../request/contains.ts";
 import {
   atMost,
+  checkPlainText,
   generateId,
   metadataOf,
   ownSessionId,
   sessionIdParam,
-  validatePlainText,
 } from "../request/fields.ts";
+import { createTextFilter } from "../request/list-params.ts";
 import { refOf } from "../request/session-ref.ts";
 
 export function openSession(exchange: Exchange<"open-session">): void {
@@ -144,8 +144,7 @@ export function closeSession(exchange: Exchange<"close-session">): void {
 export function killSession(exchange: Exchange<"kill-session">): void {
   const sessionRef = sessionIdParam(exchange);
   const { reason, holderIsGone = false } = exchange.request.body;
-  const error = validatePlainText(reason);
-  if (error !== undefined) throw invalid("/reason", error);
+  checkPlainText("/reason", reason);
   const kill = (kind: "kill-session" | "kill-gone-session"): void =>
     exchange.write({ kind, sessionRef, note: reason }, (applied) =>
       respondToEnd(exchange, "session-killed", applied),

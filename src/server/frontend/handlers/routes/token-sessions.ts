@@ -12,7 +12,7 @@ import type { Exchange } from "../exchange.ts";
 import { scheduleScan } from "../load-shedding/scans.ts";
 import type { Unapplied } from "../render/outcomes.ts";
 import { invalid } from "../render/problems.ts";
-import { validatePlainText } from "../request/fields.ts";
+import { checkPlainText } from "../request/fields.ts";
 import { tokenParam } from "./tokens.ts";
 
 /** Maximum number of sessions killed per request, so that the request completes in time. */
@@ -30,8 +30,7 @@ export function endTokenSessions(exchange: Exchange<"end-token-sessions">): void
       "must not be the initial admin token, because its sessions cannot be distinguished from those of anonymous clients",
     );
   const { reason, holderIsGone = false } = exchange.request.body;
-  const error = validatePlainText(reason);
-  if (error !== undefined) throw invalid("/reason", error);
+  checkPlainText("/reason", reason);
   const kind = holderIsGone ? "kill-gone-session" : "kill-session";
   const end = (refs: readonly string[]): void =>
     endAll(exchange, refs.slice(0, endedMax), { kind, note: reason }, (ended) =>
