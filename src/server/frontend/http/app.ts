@@ -407,8 +407,7 @@ function afterBody(message: IncomingMessage, run: () => void): void {
 function sendError(context: HttpContext, error: unknown, request: FastifyRequest, reply: FastifyReply): void {
   const known =
     error instanceof ProblemError ? error.problem : problemOfError(error as FastifyError, context);
-  if (known !== undefined) return sendProblem(context, known, request, reply);
-  sendProblem(context, reportBug(context.options, error, request.id), request, reply);
+  sendProblem(context, known ?? reportBug(context.options, error, request.id), request, reply);
 }
 
 /** Accepts only UTF-8 JSON bodies. Other encodings are rejected rather than guessed. */

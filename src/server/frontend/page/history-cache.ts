@@ -3,9 +3,7 @@
  * searching a full journal for a rarely used name takes a good part of that. A slow request therefore
  * continues in the background, and its response is reused for a while.
  */
-import type { HttpGet } from "./load.ts";
-
-type GetResponse = Awaited<ReturnType<HttpGet>>;
+import type { GetResponse, HttpGet } from "./load.ts";
 
 interface Entry {
   /** The latest response, which a refresh uses if the next one is late. */

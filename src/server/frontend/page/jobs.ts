@@ -6,6 +6,7 @@ import { counted, duration, number } from "../../../diagnosis/format.ts";
 import { nameLink, type PageRow, table, under } from "./components.ts";
 import { groupedRows, listHeading, pager } from "./lists.ts";
 import { hashOf, type ListLocation } from "./location.ts";
+import { hourMs } from "./time-axis.ts";
 import { untrustedText } from "./untrusted-text.ts";
 import { type Child, part, type VirtualNode } from "./vdom.ts";
 
@@ -96,8 +97,6 @@ function stripOf({ name, runs }: JobView, nowMs: number): Child {
     .map((run) => part("i", { class: run.outcome, title: describeRun(run, nowMs) }));
   return part("a", { href, class: "strip", "aria-label": label }, marks);
 }
-
-const hourMs = 3_600_000;
 
 function describeRun({ outcome, cause, exitCode, startedAt, durationMs }: JobRunView, nowMs: number): string {
   const why = cause ?? (exitCode ? `exit code ${exitCode}` : undefined);

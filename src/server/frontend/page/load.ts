@@ -26,6 +26,7 @@ import { type NamesContent, type PageContent, type PageData, PageLoadError, rows
 
 /** Sends a GET request for the path. Rejects if there is no response. */
 export type HttpGet = (path: string) => Promise<{ readonly status: number; readonly body: unknown }>;
+export type GetResponse = Awaited<ReturnType<HttpGet>>;
 
 /** Maximum number of rows on one page of a list. */
 const itemsMax = 100;
@@ -226,8 +227,6 @@ function pathWith(path: string, query: Query): string {
   const pairs = Object.entries(query).filter(([, value]) => value !== undefined);
   return `${path}?${pairs.map(([name, value = ""]) => `${name}=${encodeURIComponent(value)}`).join("&")}`;
 }
-
-type GetResponse = Awaited<ReturnType<HttpGet>>;
 
 async function mustGet<T>(get: HttpGet, path: string): Promise<T> {
   return bodyOf<T>(await get(path));

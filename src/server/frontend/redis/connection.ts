@@ -3,7 +3,7 @@
  * replies in request order. Key commands are executed by `keys.ts`.
  */
 import { type Caller, hasRole } from "../../../api/access.ts";
-import { type Identified, isAwaitingKey } from "../listener/authenticate.ts";
+import { callerOf, type Identified, isAwaitingKey } from "../listener/authenticate.ts";
 import { realmOfCaller } from "../listener/fair-share.ts";
 import type { OnLimit } from "../listener/limits.ts";
 import { commandOf, execute } from "./commands.ts";
@@ -245,8 +245,7 @@ export class RedisConnection {
   }
 
   #callerWith(token: string | undefined): Caller {
-    const identified = this.#host.identify(token);
-    return "caller" in identified ? identified.caller : { grants: [] };
+    return callerOf(this.#host.identify(token));
   }
 
   /**

@@ -46,17 +46,13 @@ import { leaseView } from "./lease-view.ts";
 /** Maximum number of claims listed for a session. A multi-resource claim counts once per resource. */
 const claimsShown = 100;
 
-function metadataView(metadata: Metadata): WireMetadata {
-  return Object.fromEntries(metadata);
-}
-
 /**
  * Renders a hold's metadata. Values from Redis clients are bytes, stored as Latin-1; they are decoded if they
  * are valid UTF-8.
  */
 export function holdMetadataView(sessionRef: string, metadata: Metadata): WireMetadata {
-  if (sessionRef !== keysSessionId) return metadataView(metadata);
-  return metadataView(
+  if (sessionRef !== keysSessionId) return Object.fromEntries(metadata);
+  return Object.fromEntries(
     metadata.map(([name, value]) => {
       const bytes = Buffer.from(value, "latin1");
       return [name, isUtf8(bytes) ? bytes.toString() : value];
@@ -88,7 +84,7 @@ export function sessionView(session: Session, view: View, revision: number): Ses
     ...(session.lockDelayMs === undefined ? undefined : { lockDelayMs: session.lockDelayMs }),
     label: session.label,
     ...tokenView(session.realm),
-    metadata: metadataView(session.metadata),
+    metadata: Object.fromEntries(session.metadata),
     createdAt: wallTime(session.createdWallMs),
     clusterTimeMs: view.clusterTimeMs,
     revision,

@@ -18,7 +18,7 @@ import { scheduleScan } from "../load-shedding/scans.ts";
 import { problemForOutcome } from "../render/outcomes.ts";
 import { respondWithPage } from "../render/pagination.ts";
 import { invalid } from "../render/problems.ts";
-import { wallTime } from "../render/views.ts";
+import { tokenView, wallTime } from "../render/views.ts";
 
 /** The number of maximum-length names that fit in one log entry. */
 const removedMax = 1_000;
@@ -84,13 +84,12 @@ function matcherOf({
 
 function noteView(note: LockNote): NoteView {
   const { name, text, wallMs, keys, realm } = note;
-  const token = realm === undefined ? undefined : { token: tokenNameIn(realm) };
   return {
     lock: name,
     note: text,
     noteAt: wallTime(wallMs),
     keys: countKeys(keys),
     bytes: noteBytes(note),
-    ...token,
+    ...tokenView(realm),
   };
 }

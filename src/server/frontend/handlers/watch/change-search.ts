@@ -71,21 +71,6 @@ export class ChangeFilter {
   }
 }
 
-/** Collects one scan's serialized changes and tracks its cost. */
-class ScanPass {
-  readonly serialized = new SerializedChanges();
-  characters = 0;
-  names = 0;
-
-  visit(change: Change, filter: ChangeFilter, cache: ChangeJsonCache): void {
-    this.names += change.requested.length;
-    if (!filter.has(change)) return;
-    const json = cache.serialize(change, filter);
-    this.serialized.add(change, json);
-    this.characters += json.length;
-  }
-}
-
 /** The range to scan: from the starting revision (exclusive) to the node's last applied revision. */
 export interface ScanRange {
   readonly since: number;
@@ -99,15 +84,20 @@ export function changesAfter(
   cache: ChangeJsonCache,
 ): ChangeScanResult {
   const { list, completeAfter } = changes;
-  const scan = new ScanPass();
+  const serialized = new SerializedChanges();
+  let characters = 0;
+  let names = 0;
   let to = changes.indexAfter(since);
   for (; to < list.length; to++) {
     const change = list[to] as Change;
-    const isLong = scan.characters >= responseCharactersMax || scan.names >= scanNamesMax;
+    const isLong = characters >= responseCharactersMax || names >= scanNamesMax;
     if (isLong && change.revision !== list[to - 1]?.revision) break;
-    scan.visit(change, filter, cache);
+    names += change.requested.length;
+    if (!filter.has(change)) continue;
+    const json = cache.serialize(change, filter);
+    serialized.add(change, json);
+    characters += json.length;
   }
-  const { serialized, characters, names } = scan;
   const hasMore = to < list.length;
   const revision = hasMore ? (list[to - 1] as Change).revision : Math.max(since, now);
   return { serialized, characters, names, revision, hasMore, isForgotten: since < completeAfter };
