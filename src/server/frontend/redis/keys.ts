@@ -5,7 +5,7 @@
  * that the state is current. While a batch is in flight, new requests accumulate for the next one.
  */
 
-import type { RequestClass } from "../../../api/routes.ts";
+import { commandClasses, type RequestClass } from "../../../api/routes.ts";
 import { InvariantError } from "../../../base/assert.ts";
 import { RoundRobinQueue } from "../../../base/round-robin-queue.ts";
 import type { KeyChange } from "../../../core/locks/commands.ts";
@@ -13,8 +13,8 @@ import type { HoldfastNode, View } from "../../node/contract.ts";
 import { byteShares, type FairShare } from "../listener/fair-share.ts";
 import type { OnLimit } from "../listener/limits.ts";
 import { ErrorReply, type RedisReply } from "./reply.ts";
-import { classOfCommand } from "./request-class.ts";
 import { BatchKeySpace, isOwnedBy } from "./space.ts";
+import { valuesIn } from "./transaction.ts";
 
 export interface KeysRequest {
   /** The fairness key for memory accounting. */
@@ -70,6 +70,14 @@ const triesMax = 20;
 const rejected = "A Redis request was rejected.";
 const tooMany = new ErrorReply("TRYAGAIN overloaded (queue)");
 
+const { "keep-alive": renewal, release, acquire } = commandClasses;
+
+/** Assigns Redis requests to the classes of the admission policy (`admission.ts`). */
+const redisClasses: ReadonlyMap<string, RequestClass> = new Map([
+  ...["EXPIRE", "PEXPIRE", "EXPIREAT", "PEXPIREAT"].map((name) => [name, renewal] as const),
+  ...["DEL", "UNLINK", "DELEX", "DELIFEQ", "ZREM"].map((name) => [name, release] as const),
+]);
+
 interface Decided {
   readonly requests: readonly KeysRequest[];
   readonly replies: readonly RedisReply[];
@@ -97,12 +105,18 @@ export class Keys {
     return this.#retries.length + this.#waiting.size;
   }
 
+  /**
+   * Lock libraries renew and release with scripts, whose effect is unknown until they run. A request therefore
+   * also counts as a renewal if it includes the current value of its first key, which proves ownership.
+   */
   classOf(request: readonly string[], database: number): RequestClass {
+    const name = (request[0] ?? "").toUpperCase();
+    const known = redisClasses.get(name);
+    if (known !== undefined) return known;
+    const key = request[name === "EVAL" || name === "EVALSHA" ? 3 : 1];
     const view = this.#host.node()?.staleView();
-    return classOfCommand(
-      request,
-      (key, values) => view !== undefined && isOwnedBy(view, key, { database, values }),
-    );
+    if (key === undefined || view === undefined) return acquire;
+    return isOwnedBy(view, key, { database, values: valuesIn(request) }) ? renewal : acquire;
   }
 
   submit(request: KeysRequest): void {
