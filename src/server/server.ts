@@ -23,8 +23,7 @@ import type { ConfigurationAt } from "../core/raft/types.ts";
 import { signSequencer } from "../fencing/signature.ts";
 import { AddressBook } from "./addresses.ts";
 import { firstToExpire } from "./certs/folder.ts";
-import type { CertificateReloader, PortTls } from "./certs/reloader.ts";
-import { loadCertificates } from "./certs/startup.ts";
+import { type CertificateReloader, loadCertificates, type PortTls } from "./certs/reloader.ts";
 import { ClockOffsets, clockIntervalMs } from "./clock-offsets.ts";
 import { bindAddressOf } from "./config/address.ts";
 import { anonymousRole, type ClusterConfig, type MemberConfig } from "./config/types.ts";
@@ -36,9 +35,7 @@ import {
   type ServerFailure,
 } from "./failures.ts";
 import type { HttpServer, HttpServerOptions } from "./frontend/handlers/contract.ts";
-import type { createHttpServer } from "./frontend/http/server.ts";
 import type { AccessOptions } from "./frontend/listener/authenticate.ts";
-import type { RedisServer } from "./frontend/redis/server.ts";
 import { historyPeersOf, type NodeHistory, openHistory } from "./history/node-history.ts";
 import { appliedChangesOf } from "./history/records.ts";
 import { LazyIssuers } from "./identity/lazy-issuers.ts";
@@ -101,13 +98,7 @@ const certificateReloadMs = 10_000;
  * The modules for the client-facing servers and the metrics. They are imported while the data directory is
  * being opened, which is slow.
  */
-interface FrontendModules {
-  readonly RedisServer: typeof RedisServer;
-  readonly createHttpServer: typeof createHttpServer;
-  readonly Metrics: typeof Metrics;
-}
-
-async function loadFrontendModules(): Promise<FrontendModules> {
+async function loadFrontendModules() {
   const [http, redis, metrics] = await Promise.all([
     import("./frontend/http/server.ts"),
     import("./frontend/redis/server.ts"),
@@ -115,6 +106,8 @@ async function loadFrontendModules(): Promise<FrontendModules> {
   ]);
   return { ...http, ...redis, ...metrics };
 }
+
+type FrontendModules = Awaited<ReturnType<typeof loadFrontendModules>>;
 
 function directoryOptionsOf({
   dataPath,

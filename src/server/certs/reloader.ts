@@ -6,6 +6,7 @@
  */
 
 import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
 import type { Logger } from "../../base/logger.ts";
 import type { MemberProblem } from "../../base/member-problems.ts";
 import {
@@ -43,6 +44,32 @@ export interface ReloaderOptions {
 const dayMs = 86_400_000;
 /** Expiry warnings start in the last sixth of a certificate's lifetime, but at most this long before its end. */
 const expiryWarningMsMax = 30 * dayMs;
+const rereadDelaysMs = [50, 250, 1_000];
+
+/**
+ * Loads a node's certificates when it starts, which may be in the middle of a renewal. Rejects with
+ * CertificateError if the files stay invalid.
+ */
+export async function loadCertificates(options: ReloaderOptions): Promise<CertificateReloader> {
+  const reloader = await readSettled(options);
+  // Only a warning, because a single node can run on a chain that peers would reject.
+  const rejection = await handshakeErrorOf(options.folder, reloader.current);
+  if (rejection !== undefined) options.log("warn", "tls-chain", { text: rejection.message });
+  return reloader;
+}
+
+/** A renewal replaces the key and the certificate one after the other, so they can briefly mismatch. */
+async function readSettled(options: ReloaderOptions): Promise<CertificateReloader> {
+  for (const delayMs of rereadDelaysMs) {
+    try {
+      return new CertificateReloader(options);
+    } catch (error) {
+      if (!(error instanceof CertificateError)) throw error;
+    }
+    await sleep(delayMs);
+  }
+  return new CertificateReloader(options);
+}
 
 export class CertificateReloader {
   #current: NodeCertificates;
@@ -152,7 +179,7 @@ export class CertificateReloader {
     if (used === undefined || (used !== host && firstCovered(loaded) !== undefined)) return;
     const setting = used === host ? "this node's http address" : "security.hosts";
     throw new CertificateError(
-      this.#clientFileOf(loaded),
+      join(this.#options.folder, loaded.http.file),
       `is valid for ${names}, but clients connect to ${used}`,
       `Get a certificate that also covers ${used}, or change ${setting} in the cluster file and restart the node`,
     );
@@ -177,10 +204,6 @@ export class CertificateReloader {
     if (mismatch !== undefined && mismatch.text !== this.#mismatch?.text)
       log("warn", "tls-names", { text: mismatch.text });
     this.#mismatch = mismatch;
-  }
-
-  #clientFileOf({ http }: NodeCertificates): string {
-    return join(this.#options.folder, http.file);
   }
 
   /** Warns once a day. */

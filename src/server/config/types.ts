@@ -77,17 +77,7 @@ export interface TimingConfig {
 }
 
 /** Per-node limits, which are not replicated. */
-export interface NodeConfig {
-  readonly bodyBytes: number;
-  readonly batchBytes: number;
-  readonly connections: number;
-  readonly jobs: number;
-  readonly redirectedClients: number;
-  readonly logBytes: number;
-  readonly snapshotEveryBytes: number;
-  readonly historyBytes: number;
-  readonly memoryBytes: number;
-}
+export type NodeConfig = Readonly<typeof defaultNode>;
 
 export const defaultTiming: TimingConfig = {
   tickMs: 50,
@@ -96,7 +86,7 @@ export const defaultTiming: TimingConfig = {
   earlySuspicion: true,
 };
 
-export const defaultNode: NodeConfig = {
+export const defaultNode = {
   bodyBytes: 65_536,
   batchBytes: 1_048_576,
   connections: 10_000,

@@ -8,8 +8,7 @@ import { planCertificates } from "../../../src/cli/install/certificates.ts";
 import type { Target } from "../../../src/cli/install/target.ts";
 import { prepareForExternalCa, renewCertificates } from "../../../src/server/certs/authority.ts";
 import { type NodeCertificates, readNodeFolder } from "../../../src/server/certs/folder.ts";
-import { CertificateReloader } from "../../../src/server/certs/reloader.ts";
-import { loadCertificates } from "../../../src/server/certs/startup.ts";
+import { CertificateReloader, loadCertificates } from "../../../src/server/certs/reloader.ts";
 import { OpensslCa } from "../../support/openssl.ts";
 
 const hourMs = 3_600_000;
