@@ -41,32 +41,20 @@ export class Attachments {
   #hasTermStarted = false;
 
   watch(claimId: string, listener: ClaimListener): () => void {
-    const listeners = this.#listeners.get(claimId) ?? new Set();
-    this.#listeners.set(claimId, listeners.add(listener));
     this.#unpolledSince.delete(claimId);
     this.#disconnected.delete(claimId);
-    return () => {
-      listeners.delete(listener);
-      if (listeners.size === 0 && this.#listeners.get(claimId) === listeners) this.#listeners.delete(claimId);
-    };
+    return addListener(this.#listeners, claimId, listener);
   }
 
   /**
    * Registers a listener for all claims of a session. `waiting` lists the claims that are currently waiting.
    */
   watchSession(sessionId: string, waiting: Iterable<Claim>, listener: SessionListener): () => void {
-    const listeners = this.#sessionListeners.get(sessionId) ?? new Set();
-    this.#sessionListeners.set(sessionId, listeners.add(listener));
     for (const { id } of waiting) {
       this.#unpolledSince.delete(id);
       this.#disconnected.delete(id);
     }
-    return () => {
-      listeners.delete(listener);
-      if (listeners.size === 0 && this.#sessionListeners.get(sessionId) === listeners) {
-        this.#sessionListeners.delete(sessionId);
-      }
-    };
+    return addListener(this.#sessionListeners, sessionId, listener);
   }
 
   /**
@@ -253,6 +241,16 @@ export class Attachments {
     for (const listeners of all) for (const listener of listeners) listener(undefined, view);
     for (const listeners of allSessionListeners) for (const listener of listeners) listener(undefined);
   }
+}
+
+/** Returns a function that removes the listener. */
+function addListener<T>(all: SlotMap<string, Set<T>>, key: string, listener: T): () => void {
+  const listeners = all.get(key) ?? new Set();
+  all.set(key, listeners.add(listener));
+  return () => {
+    listeners.delete(listener);
+    if (listeners.size === 0 && all.get(key) === listeners) all.delete(key);
+  };
 }
 
 /** A space is a safe separator, because session IDs never contain one. */
