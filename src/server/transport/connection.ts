@@ -53,7 +53,6 @@ export interface ConnectionOwner {
 }
 
 export interface ConnectionOptions {
-  readonly direction: "out" | "in";
   /** The ID or name of the dialed member. Undefined for an inbound connection. */
   readonly target: string | undefined;
   readonly handshakeTimeoutMs: number;
@@ -98,7 +97,7 @@ export class PeerConnection {
   #lastFrameAtMs = performance.now();
 
   constructor(socket: Socket, options: ConnectionOptions, owner: ConnectionOwner) {
-    this.direction = options.direction;
+    this.direction = options.target === undefined ? "in" : "out";
     this.target = options.target;
     this.remote = remoteOf(socket);
     this.isSecure = options.isSecure;

@@ -409,10 +409,8 @@ class SocketTransport implements TcpTransport, ConnectionOwner, PeerOwner, Boots
   }
 
   #connection(socket: Socket, target: string | undefined, isSecure: boolean): PeerConnection {
-    const direction = target === undefined ? "in" : "out";
     const { handshakeTimeoutMs } = this.#timing;
-    const options = { direction, target, handshakeTimeoutMs, isSecure, limits: this.#limits } as const;
-    return new PeerConnection(socket, options, this);
+    return new PeerConnection(socket, { target, handshakeTimeoutMs, isSecure, limits: this.#limits }, this);
   }
 
   hello(target: string): Hello {

@@ -51,7 +51,7 @@ function start(direction: "in" | "out", isSecure = false) {
     goodbye: vi.fn(),
   };
   const target = direction === "out" ? "n2" : undefined;
-  const options = { direction, target, handshakeTimeoutMs: 1_000, isSecure, limits: defaultLimits };
+  const options = { target, handshakeTimeoutMs: 1_000, isSecure, limits: defaultLimits };
   const connection = new PeerConnection(socket as Socket, options, owner);
   const frames: FrameKind[] = [];
   const link = new Link(far, defaultLimits, { frame: (kind) => frames.push(kind), closed() {} });
