@@ -229,7 +229,7 @@ class Call {
     String why = isPending() ? Response.silent(latest.address.url).error().getMessage() : "no node responded in time";
     if (failure != null) {
       String advice = "; start a cluster with `holdfast dev`, or list its nodes in HOLDFAST_ENDPOINTS";
-      why = failure.getMessage() + (hasListener || !Endpoints.DEV.containsAll(cluster.nodes.given) ? "" : advice);
+      why = failure.getMessage() + (hasListener || !Nodes.DEV_ENDPOINTS.containsAll(nodes.given) ? "" : advice);
     }
     Throwable cause = failure == null ? null : failure.getCause();
     finish(Response.unavailable("The Holdfast cluster is unavailable: " + why, cause));

@@ -46,7 +46,7 @@ public final class FakeHold {
   /** The session is never started, and is a named holder's, so it sends neither keepalives nor releases. */
   private static Session createSession() {
     Threads threads = new Threads();
-    Nodes nodes = new Nodes(new Endpoints("fake.invalid:1", false));
+    Nodes nodes = new Nodes("fake.invalid:1", false);
     Transport transport = new Transport(threads, nodes, new Token(null, null, threads), null);
     Cluster cluster = new Cluster(threads, nodes, transport, 0);
     Sessions client = new Sessions(cluster, Map.of(), new NamedHolder("test"), null);

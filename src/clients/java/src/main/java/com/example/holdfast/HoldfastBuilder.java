@@ -15,7 +15,7 @@ import javax.net.ssl.SSLContext;
 /** Configures a {@link Holdfast} client. All settings are optional. */
 public final class HoldfastBuilder {
   private final Map<String, String> metadata = new HashMap<>();
-  private String endpoints = environment("HOLDFAST_ENDPOINTS").orElse(String.join(",", Endpoints.DEV));
+  private String endpoints = environment("HOLDFAST_ENDPOINTS").orElse(String.join(",", Nodes.DEV_ENDPOINTS));
   private String token = environment("HOLDFAST_TOKEN").orElse(null);
   private Path tokenFile = environment("HOLDFAST_TOKEN_FILE").map(Path::of).orElse(null);
   private Supplier<String> tokenSupplier;
@@ -236,7 +236,7 @@ public final class HoldfastBuilder {
    */
   public Holdfast build() {
     boolean hasToken = token != null || tokenFile != null || tokenSupplier != null;
-    Nodes nodes = new Nodes(new Endpoints(endpoints, hasToken || ca != null || caPem != null || sslContext != null));
+    Nodes nodes = new Nodes(endpoints, hasToken || ca != null || caPem != null || sslContext != null);
     Threads threads = new Threads();
     SSLContext tls = sslContext != null ? sslContext : TrustedCa.createContext(ca, caPem, threads);
     Token secret = tokenSupplier == null

@@ -3,11 +3,17 @@ package com.example.holdfast;
 import java.util.ArrayList;
 import java.util.Collections;
 import java.util.HashSet;
+import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Set;
 
 /** Tracks the cluster's members and their addresses. Confined to the loop. */
 final class Nodes {
+  /** The nodes that {@code holdfast dev} starts. */
+  static final List<String> DEV_ENDPOINTS =
+      List.of("http://127.0.0.1:7400", "http://127.0.0.1:7401", "http://127.0.0.1:7402");
+
+  /** The endpoints that the application configured. Each is an origin, and perhaps a path prefix. */
   List<String> given;
   AddressTable table;
   /** The log index of the configuration that the known members came from. */
@@ -23,10 +29,28 @@ final class Nodes {
   private List<String> plainOrigins;
   private boolean hasFallenBack;
 
-  Nodes(Endpoints endpoints) {
-    given = endpoints.origins;
+  /** {@code isSecured} means that a token or a CA is configured, so that a missing scheme means HTTPS. */
+  Nodes(String endpoints, boolean isSecured) {
+    given = parse(endpoints, isSecured);
+    List<String> plain = parse(endpoints, false);
+    plainOrigins = plain.equals(given) || plain.stream().anyMatch(Nodes::isTls) ? null : plain;
     resetAddresses();
-    plainOrigins = endpoints.plainOrigins;
+  }
+
+  private static List<String> parse(String list, boolean isTlsDefault) {
+    Set<String> origins = new LinkedHashSet<>();
+    for (String address : list.split(",")) {
+      Origin origin = Origin.parse(address.strip(), isTlsDefault);
+      if (origin != null) {
+        origins.add(origin + Origin.prefixOf(address.strip()));
+      } else if (!address.isBlank()) {
+        throw new IllegalArgumentException(address + " is not a node address; expected one like http://10.0.3.7:7400");
+      }
+    }
+    if (origins.isEmpty()) {
+      throw new IllegalArgumentException("At least one endpoint is required.");
+    }
+    return List.copyOf(origins);
   }
 
   /** Returns the origin of a URL in a response, or null if it is not a node's address. */
