@@ -116,7 +116,7 @@ final class Session {
       List.copyOf(claims).forEach(claim -> claim.lose(why.getMessage(), why));
       scope.close();
       if (!isGivenUp) {
-        client.states.report(SessionState.LOST);
+        client.reportState(SessionState.LOST);
       }
     }
   }
@@ -136,7 +136,7 @@ final class Session {
     }
     long next = Math.min(lease.end, Clock.now() + 1_000);
     boolean isHealthy = Clock.now() < lease.jeopardyAt;
-    client.states.report(isHealthy ? SessionState.HEALTHY : SessionState.JEOPARDY);
+    client.reportState(isHealthy ? SessionState.HEALTHY : SessionState.JEOPARDY);
     if (isHealthy) {
       next = Math.min(next, lease.jeopardyAt);
     }

@@ -1,5 +1,6 @@
 package com.example.holdfast;
 
+import java.lang.System.Logger.Level;
 import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
@@ -23,11 +24,13 @@ final class Sessions implements Recovery.Participant {
   final Scope closing;
   /** Null unless the client is a named holder. */
   final NamedHolder named;
-  final StateReporter states;
 
   private final Map<String, Object> fields;
   private final List<BiConsumer<Session, HoldfastException>> waiting = new ArrayList<>();
   private final HoldfastException internalFailure = new UnavailableException("the client failed internally", null);
+  private final Consumer<SessionState> stateListener;
+  private SessionState reportedState = SessionState.HEALTHY;
+  private CompletableFuture<Void> stateDelivered = CompletableFuture.completedFuture(null);
   private Session current;
   private boolean isStopped;
   private CompletableFuture<Void> withdrawals = CompletableFuture.completedFuture(null);
@@ -38,7 +41,7 @@ final class Sessions implements Recovery.Participant {
     this.cluster = cluster;
     this.fields = fields;
     this.named = named;
-    states = new StateReporter(cluster.threads, stateListener);
+    this.stateListener = stateListener;
     scope = new Scope(cluster.threads);
     admitting = new Scope(cluster.threads);
     closing = new Scope(cluster.threads);
@@ -70,6 +73,15 @@ final class Sessions implements Recovery.Participant {
     if (current != null) {
       current.isGivenUp = true;
       current.end(why);
+    }
+  }
+
+  /** Delivers the changes of the state in order, as callbacks. */
+  void reportState(SessionState state) {
+    if (stateListener != null && state != reportedState) {
+      reportedState = state;
+      stateDelivered = stateDelivered.whenCompleteAsync(
+          (done, error) -> Events.report(Level.DEBUG, stateListener, state), cluster.threads::callBack);
     }
   }
 
@@ -135,7 +147,7 @@ final class Sessions implements Recovery.Participant {
   public void abort(HoldfastException why) {
     if (current != null) {
       List.copyOf(current.claims).forEach(claim -> claim.lose(why.getMessage(), why));
-      states.report(SessionState.LOST);
+      reportState(SessionState.LOST);
     }
     waiting.clear();
     withdrawals = CompletableFuture.completedFuture(null);
