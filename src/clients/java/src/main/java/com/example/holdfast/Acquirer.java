@@ -29,15 +29,13 @@ final class Acquirer {
   }
 
   Hold acquire(LockRequest request, Ownership ownership) throws InterruptedException {
-    return acquire(request, ownership, ownership == Ownership.NONE ? Activity.Kind.HOLD : Activity.Kind.LOCK);
+    return acquire(request, ownership, ownership == Ownership.NONE ? Activity.Kind.HOLD : Activity.Kind.LOCK, false);
   }
 
-  /** For a kind that runs a function, the caller must end the hold's entry after closing it. */
-  Hold acquire(LockRequest request, Ownership ownership, Activity.Kind kind) throws InterruptedException {
-    return acquire(request, ownership, kind, kind == Activity.Kind.CAMPAIGN);
-  }
-
-  /** A standby's long wait raises no alert. */
+  /**
+   * For a kind that runs a function, the caller must end the hold's entry after closing it. A standby's long wait
+   * raises no alert.
+   */
   Hold acquire(LockRequest request, Ownership ownership, Activity.Kind kind, boolean isStandby)
       throws InterruptedException {
     if (Thread.interrupted()) {
@@ -75,7 +73,7 @@ final class Acquirer {
   AcquireFuture<Hold> acquireAsync(LockRequest request, Activity.Kind kind) {
     Events events = createEvents(request, kind);
     AcquireFuture<Hold> future = new AcquireFuture<>();
-    Acquisition call = create(request, Ownership.NONE, kind, kind == Activity.Kind.CAMPAIGN);
+    Acquisition call = create(request, Ownership.NONE, kind, false);
     Activity.Entry entry = sessions.cluster.activity.begin(kind, null, request);
     Recovery.Participant caller = why -> {
       if (call.result.isDone()) { // The failure may be that of the callback that would have completed the future.

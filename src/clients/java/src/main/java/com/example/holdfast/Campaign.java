@@ -32,7 +32,7 @@ final class Campaign {
   void run() throws InterruptedException, ExecutionException {
     while (true) {
       try {
-        serve(acquirer.acquire(request, Ownership.NONE, Activity.Kind.CAMPAIGN));
+        serve(acquirer.acquire(request, Ownership.NONE, Activity.Kind.CAMPAIGN, true));
         return;
       } catch (HoldfastException e) {
         if (!(e instanceof LockLostException) && !Watch.isTransient(e)) {

@@ -53,7 +53,7 @@ final class Claim {
       if (lapse != null) {
         lose(lapse.getMessage(), lapse);
       } else if (Clock.now() >= deadline) {
-        terminate(deadlineCause, deadlineReason);
+        ended.complete(LockLostException.of(name, deadlineReason, null, deadlineCause));
       }
     }
     return ended.getNow(null);
@@ -65,19 +65,12 @@ final class Claim {
     }
   }
 
-  /** The cause is that of the outcome {@code terminated}. */
-  private void terminate(String cause, String why) {
-    if (!ended.isDone()) {
-      ended.complete(LockLostException.of(name, why, null, cause));
-    }
-  }
-
   /** Returns when a revoke or the maximum hold time ends the hold. */
   long deadline() {
     return deadline;
   }
 
-  /** Sets the deadline, unless there is an earlier one. */
+  /** Sets the deadline, unless there is an earlier one. The cause is that of the outcome {@code terminated}. */
   void limit(long time, String cause, String reason) {
     if (time < deadline) {
       deadlineReason = reason;

@@ -13,14 +13,10 @@ public final class LockLostException extends HoldfastException {
    * @param message the message
    */
   public LockLostException(String message) {
-    this(message, null);
+    this(message, null, null);
   }
 
-  LockLostException(String message, Throwable cause) {
-    this(message, cause, null);
-  }
-
-  private LockLostException(String message, Throwable cause, String termination) {
+  LockLostException(String message, Throwable cause, String termination) {
     super("lost", "", message, cause);
     this.termination = termination;
   }

@@ -99,7 +99,8 @@ final class NamedHolder {
   }
 
   LockLostException lostEverything(Response expired) {
-    return new LockLostException("Everything held by " + name + " was lost: " + expired.reason(), expired.error());
+    String message = "Everything held by " + name + " was lost: " + expired.reason();
+    return new LockLostException(message, expired.error(), null);
   }
 
   private static LockLostException lossOf(List<Json> ends) {

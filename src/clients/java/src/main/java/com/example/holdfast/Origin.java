@@ -29,7 +29,7 @@ final class Origin {
   static Origin parse(String address, boolean isTlsDefault) {
     Matcher parts = ADDRESS.matcher(address);
     // A bare number would be read as an IPv4 address: 7400 would be 0.0.28.232.
-    if (!parts.matches() || parts.group(2).matches("\\d+") || hasScheme(address) && parts.group(1) == null) {
+    if (!parts.matches() || parts.group(2).matches("\\d+") || address.contains("://") && parts.group(1) == null) {
       return null;
     }
     boolean isTls = parts.group(1) == null ? isTlsDefault : parts.group(1).equalsIgnoreCase("https");
@@ -48,10 +48,6 @@ final class Origin {
 
   static boolean isIpAddress(String host) {
     return host.contains(":") || host.matches("[\\d.]+");
-  }
-
-  static boolean hasScheme(String address) {
-    return address.contains("://");
   }
 
   @Override

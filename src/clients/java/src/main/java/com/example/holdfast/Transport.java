@@ -211,11 +211,8 @@ final class Transport {
 
   /** Returns true if nothing listens at the address, or if there is no address. */
   static boolean isRefused(Throwable e) {
-    return hasCause(e, ConnectException.class) || hasCause(e, NoRouteToHostException.class) || isUnresolved(e);
-  }
-
-  private static boolean isUnresolved(Throwable e) {
-    return hasCause(e, UnknownHostException.class);
+    return hasCause(e, ConnectException.class) || hasCause(e, NoRouteToHostException.class)
+        || hasCause(e, UnknownHostException.class);
   }
 
   static boolean isPlaintext(Throwable e) {
