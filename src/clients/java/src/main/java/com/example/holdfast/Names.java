@@ -2,6 +2,7 @@ package com.example.holdfast;
 
 import static java.nio.charset.StandardCharsets.UTF_8;
 
+import java.math.BigInteger;
 import java.security.MessageDigest;
 import java.security.NoSuchAlgorithmException;
 import java.text.Normalizer;
@@ -68,11 +69,7 @@ public final class Names {
   static String sha256(String text, int bytes) {
     try {
       byte[] hash = MessageDigest.getInstance("SHA-256").digest(text.getBytes(UTF_8));
-      StringBuilder hex = new StringBuilder();
-      for (int i = 0; i < bytes; i++) {
-        hex.append(String.format("%02x", hash[i]));
-      }
-      return hex.toString();
+      return String.format("%064x", new BigInteger(1, hash)).substring(0, 2 * bytes);
     } catch (NoSuchAlgorithmException e) {
       throw new IllegalStateException("Every Java platform has SHA-256.", e);
     }
