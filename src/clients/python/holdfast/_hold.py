@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 import contextlib
 import contextvars
 import functools
@@ -436,7 +435,7 @@ class LockState:
         job = self.runtime.get().releasers.submit(lambda: _send_all(releases))
         try:
             # A coroutine that is being finalized has no running task, and cannot await.
-            if error_type is not GeneratorExit or _is_in_task():
+            if error_type is not GeneratorExit or current_caller().task is not None:
                 await job.finish()
         except BaseException as error:
             _report_all(releases, type(error))
@@ -535,13 +534,6 @@ def _report_all(releases: list[Release], error_type: object) -> None:
     with contextlib.ExitStack() as stack:
         for release in releases:
             stack.callback(release.report, error_type)
-
-
-def _is_in_task() -> bool:
-    try:
-        return asyncio.current_task() is not None
-    except RuntimeError:
-        return False
 
 
 def _disown_holds(inherited: Registry[Hold]) -> None:
