@@ -75,13 +75,15 @@ func sleepUnless(ctx context.Context, pause time.Duration, wake <-chan struct{})
 	return ctx.Err() == nil
 }
 
-// signal sends on a channel with a buffer of one, unless a signal is already pending.
-func signal(wake chan<- struct{}) {
+// offer sends on a channel with a buffer of one, unless a value is already pending.
+func offer[T any](channel chan<- T, value T) {
 	select {
-	case wake <- struct{}{}:
+	case channel <- value:
 	default:
 	}
 }
+
+func signal(wake chan<- struct{}) { offer(wake, struct{}{}) }
 
 func milliseconds(count int64) time.Duration { return time.Duration(count) * time.Millisecond }
 

@@ -77,9 +77,8 @@ func (c *Client) warnVisibly(ctx context.Context, message string, err error) {
 }
 
 func (c *Client) warn(ctx context.Context, message string, err error) {
-	defer c.recoverFromHook(ctx, "Logger")
 	if c.options.Logger != nil {
-		c.options.Logger.WarnContext(ctx, message, "error", err)
+		c.warnVisibly(ctx, message, err)
 	}
 }
 

@@ -64,10 +64,7 @@ func (n *nodes) hedge(session context.Context, c *call, overdueAfter time.Durati
 		go func() {
 			defer cancel()
 			if result, _ := n.retry(ctx, state); result.verdict == final {
-				select {
-				case results <- result:
-				default:
-				}
+				offer(results, result)
 			}
 		}()
 	}

@@ -111,10 +111,7 @@ func (s *session) deliver(claims []claimView, isIncomplete bool) bool {
 	}
 	if isIncomplete {
 		for _, l := range s.pending {
-			select {
-			case l.decided <- claimView{}:
-			default:
-			}
+			offer(l.decided, claimView{})
 		}
 	}
 	s.isPolling = len(s.waiting) > 0
