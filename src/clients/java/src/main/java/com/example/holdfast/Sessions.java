@@ -58,7 +58,13 @@ final class Sessions implements Recovery.Participant {
     } else {
       waiting.add(then);
       if (waiting.size() == 1) {
-        checkClusterId(() -> open(named == null ? randomId() : named.sessionId, false));
+        cluster.idCheck.run(scope, failure -> {
+          if (failure == null) {
+            open(named == null ? randomId() : named.sessionId, false);
+          } else {
+            settle(null, failure);
+          }
+        });
       }
     }
   }
@@ -165,16 +171,6 @@ final class Sessions implements Recovery.Participant {
     Scope call = closing.child(() -> response.complete(new Response(200, Json.EMPTY)));
     cluster.send(request.timeout(CLOSE_MS), call, response::complete);
     return response;
-  }
-
-  private void checkClusterId(Runnable then) {
-    cluster.idCheck.run(scope, failure -> {
-      if (failure == null) {
-        then.run();
-      } else {
-        settle(null, failure);
-      }
-    });
   }
 
   private void open(String id, boolean isRepeated) {
