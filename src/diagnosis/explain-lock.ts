@@ -2,9 +2,10 @@
  * Explains a lock or semaphore: who holds it, what that holder waits for, or which delay blocks it. Any advice to
  * revoke a hold says whether its holder is alive. Pure.
  */
+import { resourceNameOf } from "../api/names.ts";
 import type { BlockerView, HolderView, WaitsForView } from "../api/types.ts";
 import { type Explanation, type ExplanationClock, type NextStep, operandOf, those } from "./explanation.ts";
-import { isAfterLoss, itemName, kindOf, type NamedView } from "./facts.ts";
+import { isAfterLoss, kindOf, type NamedView } from "./facts.ts";
 import { counted, duration, number } from "./format.ts";
 
 /** A wait or a delay needs attention from this length on. */
@@ -17,7 +18,7 @@ type Findings = Pick<Explanation, "state" | "summary" | "details" | "steps">;
 
 /** `isSuspect` adds the steps to free the lock, even if no client is waiting. */
 export function explainLock(item: NamedView, clock: ExplanationClock, isSuspect = false): Explanation {
-  const name = itemName(item);
+  const name = resourceNameOf(item);
   const [holder] = item.holders;
   const waitedMs = longestWaitOf(item);
   const blockedMs = isAfterLoss(item) ? blockedMsOf(item) : 0;
@@ -67,7 +68,7 @@ function whoIs({
 }
 
 function explainHeld(item: NamedView, holder: HolderView, isInTheWay: boolean): Findings {
-  const name = itemName(item);
+  const name = resourceNameOf(item);
   const { heldMs, revoke, waitsFor, metadata } = holder;
   const others = item.holders.length > 1 ? ", among others" : "";
   const chain = chainOf(waitsFor);
@@ -155,11 +156,11 @@ function goneStep(name: string, holder: Parameters<typeof whoIs>[0] & { readonly
 }
 
 function handBackSteps(item: NamedView): readonly NextStep[] {
-  return (item.handBacks ?? []).slice(0, 3).map((handBack) => goneStep(itemName(item), handBack));
+  return (item.handBacks ?? []).slice(0, 3).map((handBack) => goneStep(resourceNameOf(item), handBack));
 }
 
 function explainDelay(item: NamedView, { nowMs, formatTime }: ExplanationClock): Findings {
-  const [name, leftMs] = [itemName(item), blockedMsOf(item)];
+  const [name, leftMs] = [resourceNameOf(item), blockedMsOf(item)];
   const until = leftMs === 0 ? "" : ` for another ${duration(leftMs)}, until ${formatTime(nowMs + leftMs)}`;
   const last = "lock" in item ? item.delayedBy : undefined;
   const why = item.handBacks?.length
@@ -184,7 +185,7 @@ function explainDelay(item: NamedView, { nowMs, formatTime }: ExplanationClock):
 }
 
 function explainFree(item: NamedView): Findings {
-  const name = itemName(item);
+  const name = resourceNameOf(item);
   if ("semaphore" in item && item.capacity === 0) {
     const steps = [
       {

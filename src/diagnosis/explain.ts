@@ -1,9 +1,10 @@
 /** Explains one name, and lists what needs attention. `holdfast why` and the status page share both. Pure. */
+import { resourceNameOf } from "../api/names.ts";
 import type { ClusterView } from "../api/types.ts";
 import { explainJob, queueProblemOf } from "./explain-job.ts";
 import { explainLock } from "./explain-lock.ts";
 import { type Explanation, type ExplanationClock, type NextStep, operandOf, those } from "./explanation.ts";
-import { type AttentionFacts, type ClusterFacts, itemName, kindOf, type NameFacts } from "./facts.ts";
+import { type AttentionFacts, type ClusterFacts, kindOf, type NameFacts } from "./facts.ts";
 import { listed, number } from "./format.ts";
 import { hasLeaderContact, healthOf } from "./health.ts";
 
@@ -37,7 +38,7 @@ export function explainName(facts: NameFacts, clock: ExplanationClock): Explanat
 
 /** The holder may have stopped, and the job may have run, so old facts support no advice. */
 function explainStale({ item, job }: NameFacts): Explanation {
-  const name = itemName(item);
+  const name = resourceNameOf(item);
   return {
     kind: job === undefined ? kindOf(item) : "job",
     name,

@@ -46,10 +46,6 @@ export function kindOf(item: NamedView): "lock" | "semaphore" {
   return "lock" in item ? "lock" : "semaphore";
 }
 
-export function itemName(item: NamedView): string {
-  return "lock" in item ? item.lock : item.semaphore;
-}
-
 const normalEnds: ReadonlySet<string> = new Set(["released", "session-closed"]);
 
 /** For a lock in lock-delay, returns true if the last holder may still assume that it holds the lock. */

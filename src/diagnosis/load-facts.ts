@@ -1,4 +1,5 @@
 /** Loads what `explain.ts` needs. The status page reads from its own node, and `holdfast why` from the leader. */
+import { resourceNameOf } from "../api/names.ts";
 import type { JobsView, JobView, OldestView } from "../api/types.ts";
 import { longWaitMs } from "./explain-lock.ts";
 import { those } from "./explanation.ts";
@@ -7,7 +8,6 @@ import {
   type ClusterFacts,
   describeScope,
   isAfterLoss,
-  itemName,
   kindOf,
   type NamedView,
   type NameFacts,
@@ -48,7 +48,7 @@ export async function loadAttentionFacts(
   const jobPaths =
     jobs?.items.filter((job) => isUnsettled(job, jobs.at)).map(({ name }) => pathOf("lock", name)) ?? [];
   const lockPaths = [
-    ...new Set(suspectsIn(oldest, jobs).map((item) => pathOf(kindOf(item), itemName(item)))),
+    ...new Set(suspectsIn(oldest, jobs).map((item) => pathOf(kindOf(item), resourceNameOf(item)))),
   ].filter((path) => !jobPaths.includes(path));
   const names = those(
     ...(await Promise.all(
@@ -89,7 +89,7 @@ function suspectsIn(oldest: OldestView | undefined, jobs: JobsView | undefined):
 }
 
 function jobIn(jobs: JobsView | undefined, item: NamedView): JobView | undefined {
-  return jobs?.items.find(({ name }) => name === itemName(item));
+  return jobs?.items.find(({ name }) => name === resourceNameOf(item));
 }
 
 /** A list has neither the queue, the holders' leases nor the hand-backs. */
@@ -102,5 +102,5 @@ async function loadName(
   if (item === undefined) return undefined;
   const job = jobIn(jobs, item);
   if (job !== undefined || jobs?.cursor === undefined) return { item, job };
-  return { item, job: jobIn(await read<JobsView>("v1/jobs", { name: itemName(item) }), item) };
+  return { item, job: jobIn(await read<JobsView>("v1/jobs", { name: resourceNameOf(item) }), item) };
 }

@@ -1,4 +1,5 @@
 /** Detail pages for a single lock, semaphore or session. Pure. */
+import { resourceNameOf } from "../../../api/names.ts";
 import type {
   BlockerView,
   FeedEventView,
@@ -8,7 +9,7 @@ import type {
 } from "../../../api/types.ts";
 import { explainName } from "../../../diagnosis/explain.ts";
 import { type ExplanationClock, operandOf } from "../../../diagnosis/explanation.ts";
-import { itemName, type NameFacts } from "../../../diagnosis/facts.ts";
+import type { NameFacts } from "../../../diagnosis/facts.ts";
 import { counted, duration, number } from "../../../diagnosis/format.ts";
 import { explanationPanel } from "./attention.ts";
 import {
@@ -57,7 +58,7 @@ export function namePage(
   const many = manyHolders(item);
   const waits = holders.some(({ waitsFor }) => waitsFor !== undefined);
   return [
-    heading(itemName(item)),
+    heading(resourceNameOf(item)),
     explanationPanel(explanation),
     job && attemptsTable(job, clock),
     part(
@@ -113,7 +114,7 @@ export function namePage(
         changes.map((change) => changeRow(change, zone)),
         "No recent events on this node.",
       ),
-    first && explanation.steps.length === 0 ? howToRevoke(itemName(item), sole) : undefined,
+    first && explanation.steps.length === 0 ? howToRevoke(resourceNameOf(item), sole) : undefined,
     sole && revokeStatus !== undefined ? revokeForm(sole, revokeStatus) : undefined,
   ];
 }

@@ -5,6 +5,7 @@
  */
 
 import { allNames, createRoleFilter } from "../../../api/access.ts";
+import { resourceNameOf } from "../../../api/names.ts";
 import type {
   ChangesView,
   ClusterView,
@@ -18,7 +19,7 @@ import type {
   SessionView,
   WhoamiView,
 } from "../../../api/types.ts";
-import { itemName, type NamedView, scopeOf } from "../../../diagnosis/facts.ts";
+import { type NamedView, scopeOf } from "../../../diagnosis/facts.ts";
 import { loadAttentionFacts, type ReadView } from "../../../diagnosis/load-facts.ts";
 import { contentionRange } from "./contention.ts";
 import type { ListLocation, PageLocation, TimeRange } from "./location.ts";
@@ -60,7 +61,7 @@ export async function loadPageData(get: HttpGet, location: PageLocation): Promis
     contention(get, location),
   ]);
   if (found.kind !== "name") return { ...seen, found, history, stats };
-  const name = itemName(found.item);
+  const name = resourceNameOf(found.item);
   const isOperator = createRoleFilter({ grants: identity.grants }, "operate")(name);
   return { ...seen, found: { ...found, isOperator }, history };
 }
@@ -166,7 +167,9 @@ async function findNames(get: HttpGet, location: ListLocation): Promise<NamesCon
   ]);
   return {
     kind: "names",
-    items: [...locks.items, ...semaphores.items].sort((a, b) => (itemName(a) < itemName(b) ? -1 : 1)),
+    items: [...locks.items, ...semaphores.items].sort((a, b) =>
+      resourceNameOf(a) < resourceNameOf(b) ? -1 : 1,
+    ),
     isAll: [locks, semaphores, free, latest].every((list) => list !== undefined && list.cursor === undefined),
     cursor: locks.cursor,
     jobs,

@@ -1,6 +1,7 @@
 /** Renders the list of locks and semaphores. Pure. */
 
-import { itemName, kindOf, type NamedView } from "../../../diagnosis/facts.ts";
+import { resourceNameOf } from "../../../api/names.ts";
+import { kindOf, type NamedView } from "../../../diagnosis/facts.ts";
 import { duration, number } from "../../../diagnosis/format.ts";
 import { type Bar, finishedBars } from "./bars.ts";
 import { manyHolders, nameLink, type PageRow, sessionLink, stateOf, table, under } from "./components.ts";
@@ -66,10 +67,10 @@ function nameRow(item: NamedView, by: "held" | "waited"): PageRow {
   const heldMs = first && duration(holders.reduce((ms, holder) => Math.max(ms, holder.heldMs), 0));
   const isHeld = by === "held";
   return {
-    key: itemName(item),
+    key: resourceNameOf(item),
     cells: [
       [
-        nameLink(kindOf(item), itemName(item)),
+        nameLink(kindOf(item), resourceNameOf(item)),
         under(
           stateOf(item),
           first && [" by ", sessionLink(first)],
@@ -96,7 +97,7 @@ export function idleTable(
   location: ListLocation,
   zone: string,
 ): VirtualElement {
-  const inUse = new Set(items.map(itemName));
+  const inUse = new Set(items.map(resourceNameOf));
   const notes = new Map(noted.map(({ lock, note }) => [lock, note]));
   const lastBars = new Map(
     latest
