@@ -114,26 +114,21 @@ export class Source {
 
   /** Reads a byte string. Returns a view, not a copy. */
   bytes(): Uint8Array | undefined {
-    const tag = this.#tag();
-    const view = this.#view;
-    const length =
-      tag === 0xc4
-        ? view.getUint8(this.#skip(1))
-        : tag === 0xc5
-          ? view.getUint16(this.#skip(2))
-          : tag === 0xc6
-            ? view.getUint32(this.#skip(4))
-            : undefined;
+    const length = this.#length(this.#tag(), 0xc4);
     if (length === undefined) return undefined;
     const start = this.#skip(length);
     return this.#bytes.subarray(start, start + length);
   }
 
   #stringBytes(tag: number): number | undefined {
-    if (tag >= 0xa0 && tag < 0xc0) return tag & 0x1f;
-    if (tag === 0xd9) return this.#view.getUint8(this.#skip(1));
-    if (tag === 0xda) return this.#view.getUint16(this.#skip(2));
-    return tag === 0xdb ? this.#view.getUint32(this.#skip(4)) : undefined;
+    return tag >= 0xa0 && tag < 0xc0 ? tag & 0x1f : this.#length(tag, 0xd9);
+  }
+
+  /** Reads the length after `tag`. A type's tags for 8, 16 and 32-bit lengths are consecutive from `firstTag`. */
+  #length(tag: number, firstTag: number): number | undefined {
+    if (tag === firstTag) return this.#view.getUint8(this.#skip(1));
+    if (tag === firstTag + 1) return this.#view.getUint16(this.#skip(2));
+    return tag === firstTag + 2 ? this.#view.getUint32(this.#skip(4)) : undefined;
   }
 
   /**
@@ -240,8 +235,7 @@ export class Fields {
   }
 
   list(what: string): Fields {
-    const source = this.#next(what);
-    return new Fields(source, source.items() ?? throwTypeMismatch(what, "an array"));
+    return Fields.of(this.#next(what), what);
   }
 
   /** Reads a byte string. Returns a view into the source. */

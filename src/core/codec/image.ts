@@ -49,6 +49,7 @@ import {
   record,
   type Shape,
   type Shapes,
+  trailing,
   word,
 } from "./shape.ts";
 
@@ -173,10 +174,7 @@ const oldSecret: Shape<Token["oldSecret"]> = {
 const budget: Shape<number> = { ...count, write: (left, row) => void row.push(Math.max(0, left)) };
 
 /** In snapshot formats 1 and 2, a claim record ends before the `marks` fields. */
-const marksOrNone: typeof marks = {
-  ...marks,
-  read: (fields, what) => (fields.isAtEnd() ? undefined : marks.read(fields, what)),
-};
+const marksOrNone: typeof marks = trailing(marks, undefined);
 
 const ids = list(id);
 /**

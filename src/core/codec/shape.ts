@@ -219,3 +219,14 @@ export function oneOf<T extends Tagged>(kinds: Kinds<T>): Shape<T> {
     read: (fields, what) => kinds.read(fields.integer(what), fields, what),
   };
 }
+
+/**
+ * Wraps a trailing field that older builds do not send. If the field is absent, it decodes to the value
+ * `missing`.
+ */
+export function trailing<T>(shape: Shape<T>, missing: T): Shape<T> {
+  return {
+    write: shape.write,
+    read: (fields, what) => (fields.isAtEnd() ? missing : shape.read(fields, what)),
+  };
+}

@@ -15,6 +15,7 @@ import {
   record,
   type Shape,
   text,
+  trailing,
 } from "../../core/codec/shape.ts";
 
 /** The inclusive range of peer protocol versions that this build supports. */
@@ -172,17 +173,6 @@ const knownMember = record<KnownMember>({
 const known: Shape<KnownMembers> = array(
   record<KnownMembers>({ index: count, members: list(array(knownMember)) }),
 );
-
-/**
- * Wraps a trailing field that older builds do not send. If the field is absent, it decodes to the value
- * `missing`.
- */
-function trailing<T>(shape: Shape<T>, missing: T): Shape<T> {
-  return {
-    write: shape.write,
-    read: (fields, what) => (fields.isAtEnd() ? missing : shape.read(fields, what)),
-  };
-}
 
 const oneOrZero: Shape<boolean> = {
   write: (value, row) => void row.push(value ? 1 : 0),
