@@ -11,7 +11,7 @@ import type { Attempt } from "./job-records.ts";
 import { scheduleAfterStart } from "./job-schedules.ts";
 import { jobRecordFor } from "./jobs.ts";
 import { reserveNote } from "./lock-notes.ts";
-import { resolveResourceName } from "./names.ts";
+import { exclusiveLockOf } from "./names.ts";
 import type { Outcome } from "./outcomes.ts";
 import type { Claim, MachineState } from "./records.ts";
 
@@ -19,7 +19,7 @@ export function startAttempt(state: MachineState, command: StartAttemptCommand):
   const claim = ownLiveClaim(state, command);
   if ("kind" in claim) return claim;
   const { overdueAfterMs, schedule } = command;
-  const name = exclusiveLockOf(state, claim, command.name);
+  const name = exclusiveLockOf(state, claim, command.name)?.name;
   if (claim.state !== "held") return { kind: "not-a-job", claim };
   if (overdueAfterMs === undefined)
     return { kind: "attempt", claim, isDue: true, unmonitored: open(state, claim, command, undefined) };
@@ -34,18 +34,6 @@ export function startAttempt(state: MachineState, command: StartAttemptCommand):
     due === false ? undefined : open(state, claim, command, rejection === undefined ? name : undefined);
   if (typeof due !== "boolean") return due;
   return { kind: "attempt", claim, name, isDue: due, unmonitored: rejection ?? quota, previous };
-}
-
-/** Without a name, the claim must be for just one lock. */
-function exclusiveLockOf(
-  state: MachineState,
-  { resources }: Claim,
-  name: string | undefined,
-): string | undefined {
-  if (name === undefined && resources.length > 1) return undefined;
-  const wanted = name === undefined ? undefined : resolveResourceName(state, name);
-  const claimed = resources.find(({ resource }) => wanted === undefined || resource.name === wanted);
-  return claimed?.mode === "exclusive" ? claimed.resource.name : undefined;
 }
 
 /** Creates or updates the job's record. Returns the reason if the attempt cannot count for it. */

@@ -10,6 +10,7 @@ import { reportAfterRelease } from "./attempt-ends.ts";
 import {
   type AcquireCommand,
   type CancelCommand,
+  type OwnClaim,
   type ReleaseCommand,
   type ResourceRequest,
   type ShrinkCommand,
@@ -303,7 +304,7 @@ function resolveRequest(state: MachineState, request: ResourceRequest): ClaimedR
   return { resource, mode: "permits", permits, kept: permits, slots };
 }
 
-function lostOutcome(claim: Claim): Outcome {
+export function lostOutcome(claim: Claim): Outcome {
   return { kind: "claim-lost", claim, reason: present(claim.end, "end of a lost claim").reason };
 }
 
@@ -331,10 +332,7 @@ export function release(state: MachineState, command: ReleaseCommand, touched: T
 }
 
 /** Returns the session's live claim, or the outcome that rejects the command. */
-export function ownLiveClaim(
-  state: MachineState,
-  { sessionId, claimId }: Pick<ShrinkCommand, "sessionId" | "claimId">,
-): Claim | Outcome {
+export function ownLiveClaim(state: MachineState, { sessionId, claimId }: OwnClaim): Claim | Outcome {
   const session = findSession(state, sessionId);
   if ("kind" in session && session.kind === "session-unknown") return session;
   const claim = state.table.claim(claimId);

@@ -268,10 +268,14 @@ export interface AcquireCommand extends ClaimTerms {
   readonly acks?: readonly number[] | undefined;
 }
 
-export interface ReleaseCommand {
-  readonly kind: "release";
+/** Identifies a claim, and the session that must own it. */
+export interface OwnClaim {
   readonly sessionId: string;
   readonly claimId: string;
+}
+
+export interface ReleaseCommand extends OwnClaim {
+  readonly kind: "release";
   /**
    * Exit code of the command that ran under the hold. It is not stored in the state, only in each node's
    * history. Undefined before `exitCodeVersion`.
@@ -293,10 +297,8 @@ export interface JobReport {
 }
 
 /** Starts an attempt (`attempts.ts`). See `Attempt` for the fields. */
-export interface StartAttemptCommand {
+export interface StartAttemptCommand extends OwnClaim {
   readonly kind: "start-attempt";
-  readonly sessionId: string;
-  readonly claimId: string;
   readonly attemptId: string;
   readonly isStep: boolean;
   readonly leaseRef: string | undefined;
@@ -329,10 +331,8 @@ export interface ScheduledStart extends Occurrence {
 }
 
 /** Makes the claim's lock a monitored job, and starts an attempt without an ID (`jobs.ts`). */
-export interface StartJobCommand {
+export interface StartJobCommand extends OwnClaim {
   readonly kind: "start-job";
-  readonly sessionId: string;
-  readonly claimId: string;
   readonly overdueAfterMs: number;
   /** The leader's limit on the number of monitored jobs. */
   readonly jobsMax: number;
@@ -340,10 +340,8 @@ export interface StartJobCommand {
 }
 
 /** Reports the end of work whose hold continues, such as a named holder's step. */
-export interface ReportJobCommand {
+export interface ReportJobCommand extends OwnClaim {
   readonly kind: "report-job";
-  readonly sessionId: string;
-  readonly claimId: string;
   readonly report: JobReport;
   /** Undefined before `attemptsVersion`. */
   readonly attemptId?: string | undefined;
@@ -355,19 +353,15 @@ export interface RemoveJobCommand {
 }
 
 /** Releases some of a held claim's permits. */
-export interface ShrinkCommand {
+export interface ShrinkCommand extends OwnClaim {
   readonly kind: "shrink";
-  readonly sessionId: string;
-  readonly claimId: string;
   /** Number of permits to keep. At least 1. */
   readonly permits: number;
 }
 
 /** Writes the note of a lock that the claim holds exclusively (`lock-notes.ts`). */
-export interface WriteNoteCommand {
+export interface WriteNoteCommand extends OwnClaim {
   readonly kind: "write-note";
-  readonly sessionId: string;
-  readonly claimId: string;
   /** Lock name. May be undefined if the claim has only one lock. */
   readonly name: string | undefined;
   /** An empty string removes the note. */

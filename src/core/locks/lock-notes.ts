@@ -10,7 +10,7 @@ import { ownLiveClaim } from "./claims.ts";
 import type { RemoveNotesCommand, ReserveNoteCommand, WriteNoteCommand } from "./commands.ts";
 import { quotaAfterSweep } from "./expiry.ts";
 import { noteBytes } from "./memory-usage.ts";
-import { resolveResourceName } from "./names.ts";
+import { exclusiveLockOf } from "./names.ts";
 import { erasedNote, isBlank, noteNameOf, storeNote } from "./note-store.ts";
 import { hasKey, withKey } from "./once-keys.ts";
 import type { Outcome } from "./outcomes.ts";
@@ -133,12 +133,8 @@ function targetOf(
 ): Target | Outcome {
   const claim = ownLiveClaim(state, command);
   if ("kind" in claim) return claim;
-  const wanted = command.name === undefined ? undefined : resolveResourceName(state, command.name);
-  const claimed = claim.resources.find(({ resource }) => wanted === undefined || resource.name === wanted);
-  const isAmbiguous = wanted === undefined && claim.resources.length > 1;
-  if (claim.grant === undefined || isAmbiguous || claimed?.mode !== "exclusive")
-    return { kind: "not-writable", claim };
-  const lock = claimed.resource;
+  const lock = exclusiveLockOf(state, claim, command.name);
+  if (claim.grant === undefined || lock === undefined) return { kind: "not-writable", claim };
   const name = noteNameOf(state, lock.name);
   const { fence } = claim.grant;
   const known = state.notes.get(name) ?? { name, text: "", fence, wallMs: state.wallMs, realm: undefined };

@@ -3,7 +3,7 @@
  */
 import { trimName } from "../../base/trim-name.ts";
 import type { Command } from "./commands.ts";
-import { isKey, type MachineState, type ReadableState } from "./records.ts";
+import { type Claim, isKey, type LiveLock, type MachineState, type ReadableState } from "./records.ts";
 import { oneHolderVersion, trimmedNamesVersion } from "./versions.ts";
 
 /**
@@ -39,4 +39,16 @@ export function withResolvedNames<C extends Command>(state: MachineState, comman
     default:
       return command;
   }
+}
+
+/** Returns the named lock if the claim is exclusive on it. Without a name, the claim must be for just one lock. */
+export function exclusiveLockOf(
+  state: MachineState,
+  { resources }: Claim,
+  name: string | undefined,
+): LiveLock | undefined {
+  if (name === undefined && resources.length > 1) return undefined;
+  const wanted = name === undefined ? undefined : resolveResourceName(state, name);
+  const claimed = resources.find(({ resource }) => wanted === undefined || resource.name === wanted);
+  return claimed?.mode === "exclusive" ? claimed.resource : undefined;
 }

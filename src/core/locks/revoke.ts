@@ -4,6 +4,7 @@
  * §8.
  */
 import { acknowledgeEnd, clearHandBack, findBarrier } from "./barriers.ts";
+import { lostOutcome } from "./claims.ts";
 import type { EndHandBackCommand, RevokeCommand } from "./commands.ts";
 import { endClaim, isLost } from "./endings.ts";
 import { endDueAround } from "./expiry.ts";
@@ -24,9 +25,7 @@ export function revoke(state: MachineState, command: RevokeCommand, touched: Tou
   if (fence !== undefined && claim.grant?.fence !== fence) return { kind: "claim-unknown" };
   if (claim.state === "ended") {
     if (claim.end?.reason !== "revoked")
-      return isLost(claim)
-        ? { kind: "claim-lost", claim, reason: claim.end?.reason ?? "revoked" }
-        : { kind: "claim-ended", claim };
+      return isLost(claim) ? lostOutcome(claim) : { kind: "claim-ended", claim };
     if (isGone && claim.grant !== undefined) acknowledgeEnd(state, claim, touched);
     return { kind: "revoked", claim };
   }

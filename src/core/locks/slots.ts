@@ -4,7 +4,7 @@
  * §5.
  */
 import { FreeSlots } from "./free-slots.ts";
-import type { ClaimedPermits, ClaimedResource, LiveSemaphore } from "./records.ts";
+import type { ClaimedResource, LiveSemaphore } from "./records.ts";
 
 /** Returns the slots in use by the semaphore's holds and barriers. */
 export function slotsOf(semaphore: LiveSemaphore): readonly number[] {
@@ -25,10 +25,7 @@ export function assignSlots(claimed: ClaimedResource): void {
 
 /** Frees all slots but the lowest `kept`. */
 export function freeSlots(claimed: ClaimedResource, kept = 0): void {
-  if (claimed.mode === "permits" && claimed.slots !== undefined) returnSlots(claimed, claimed.slots, kept);
-}
-
-function returnSlots(claimed: ClaimedPermits, slots: readonly number[], kept: number): void {
-  claimed.resource.freeSlots?.add(slots.slice(kept));
-  claimed.slots = slots.slice(0, kept);
+  if (claimed.mode !== "permits" || claimed.slots === undefined) return;
+  claimed.resource.freeSlots?.add(claimed.slots.slice(kept));
+  claimed.slots = claimed.slots.slice(0, kept);
 }

@@ -146,10 +146,9 @@ export class HeldClaims extends ClaimRows implements IdleHolds {
 
   /** Like `copyAt`, but also removes the row. */
   take(position: number): Claim {
-    const { claim, lock } = this.holdAt(position);
-    const { session } = this.rows.record(position);
+    const claim = this.copyAt(position);
     this.remove(position);
-    return claimOf(session, claim, lock);
+    return claim;
   }
 }
 

@@ -2,6 +2,7 @@
  * POST /v1/claims/{id}:note and :reserve-note: let a holder write the lock's note, or reserve space for it.
  */
 import { isWellFormed, utf8Length } from "../../../../api/names.ts";
+import type { WriteNoteCommand } from "../../../../core/locks/commands.ts";
 import { resolveResourceName } from "../../../../core/locks/names.ts";
 import { visibleNote } from "../../../../core/locks/note-store.ts";
 import type { Outcome } from "../../../../core/locks/outcomes.ts";
@@ -54,12 +55,7 @@ export function reserveNote(exchange: Exchange<"reserve-note">): void {
 /** Upper bound of the `metadataBytes` setting. An existing note may exceed the setting's current value. */
 const noteLengthMax = 65_536;
 
-interface NoteFields {
-  readonly sessionId: string;
-  readonly claimId: string;
-  readonly name: string | undefined;
-  readonly text: string;
-}
+type NoteFields = Pick<WriteNoteCommand, "sessionId" | "claimId" | "name" | "text">;
 
 /**
  * Parses and validates a note request. Returns undefined if the request was redirected to the leader.
