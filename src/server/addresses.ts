@@ -3,14 +3,13 @@
  * each member's announcement on connecting. A new or moved member might not appear in any cluster file.
  */
 
-import { formatAddress, type HostPort } from "../base/host-port.ts";
+import { formatAddress, type HostPort, parseAddress } from "../base/host-port.ts";
 import { memberName } from "../base/identity.ts";
 import { addressOf, noMembers, replicasOf } from "../core/raft/configuration.ts";
 import type { Configuration, MemberId } from "../core/raft/types.ts";
 import { hostNamesOf, isHostOrAlias } from "./config/address.ts";
 import type { ClusterConfig } from "./config/types.ts";
 import { resolveMember } from "./node/membership-plan.ts";
-import { parseAddress } from "./transport/address.ts";
 
 export class AddressBook {
   /** The latest configuration in this node's log. */

@@ -3,6 +3,7 @@
  * log, because a cluster file may be outdated. The result reserves nothing: two nodes may both be told to stop.
  */
 import { setTimeout as sleep } from "node:timers/promises";
+import { parseAddress } from "../base/host-port.ts";
 import { memberName } from "../base/identity.ts";
 import type { Logger } from "../base/logger.ts";
 import { isQuorum, isVoter, replicasOf } from "../core/raft/configuration.ts";
@@ -10,7 +11,6 @@ import type { Configuration, MemberId } from "../core/raft/types.ts";
 import type { NodeStatus } from "./node/contract.ts";
 import { RateLimit } from "./node/rate-limit.ts";
 import { probe } from "./readiness-probe.ts";
-import { parseAddress } from "./transport/address.ts";
 
 export interface StopCheckDeps {
   readonly self: MemberId;

@@ -10,9 +10,8 @@
  */
 import { isIP, type Socket } from "node:net";
 import { performance } from "node:perf_hooks";
-import { formatAddress, type HostPort } from "../../base/host-port.ts";
+import { formatAddress, type HostPort, parseAddress } from "../../base/host-port.ts";
 import { memberName } from "../../base/identity.ts";
-import { parseAddress } from "./address.ts";
 import type { PeerConnection } from "./connection.ts";
 import type { PeerStatus } from "./contract.ts";
 
