@@ -4,6 +4,9 @@ import { pause } from "../../../support/wait.ts";
 import type { CyclesSpec, LoadEvent, LockClient } from "./spec.ts";
 import { watchChanges } from "./watch.ts";
 
+/** The clients that have a session, which outlasts the window. */
+const started = new WeakSet<LockClient>();
+
 export async function runCycles(
   spec: CyclesSpec,
   clients: readonly LockClient[],
@@ -35,6 +38,13 @@ export async function runCycles(
     await lock.release();
     if (window.isOpen) acquireMs.push(waitedMs);
   };
+  // The first cycle opens a session. The rate applies to it too, because thousands at once overload the leader.
+  const start = async (client: LockClient, index: number): Promise<void> => {
+    if (rate > 0 && started.has(client)) return;
+    if (rate > 0) await pause((1_000 * index) / rate);
+    await cycle(client, index);
+    started.add(client);
+  };
   const loop = async (client: LockClient, index: number): Promise<void> => {
     const everyMs = rate > 0 ? (1_000 * clients.length) / rate : 0;
     for (let dueMs = performance.now() + Math.random() * everyMs; !window.isOver; dueMs += everyMs) {
@@ -53,8 +63,7 @@ export async function runCycles(
     return performance.now() - openedMs;
   };
 
-  // The first cycle may open a session.
-  await Promise.all(clients.map(cycle));
+  await Promise.all(clients.map(start));
   const [elapsedMs] = await Promise.all([time(), watchChanges(spec, window), ...clients.map(loop)]);
   emit({ kind: "samples", elapsedMs, acquireMs });
 }
