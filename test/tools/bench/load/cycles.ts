@@ -40,8 +40,10 @@ export async function runCycles(
   };
   // The first cycle opens a session. The rate applies to it too, because thousands at once overload the leader.
   const start = async (client: LockClient, index: number): Promise<void> => {
-    if (rate > 0 && started.has(client)) return;
-    if (rate > 0) await pause((1_000 * index) / rate);
+    if (rate > 0) {
+      if (started.has(client)) return;
+      await pause((1_000 * index) / rate);
+    }
     await cycle(client, index);
     started.add(client);
   };
