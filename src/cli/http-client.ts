@@ -61,7 +61,10 @@ export async function callApi<View extends object>(
 }
 
 /** Sends a GET request. Rejects with CliError unless it succeeds. */
-export async function getView<View extends object>(client: HttpClient, path: string) {
+export async function getView<View extends object>(
+  client: HttpClient,
+  path: string,
+): Promise<TypedResponse<View>> {
   return mustSucceed<View>(await client.request({ method: "GET", path }));
 }
 
