@@ -371,7 +371,7 @@ export const responseSchemas = {
     },
   ),
   HandBack: shape(
-    { fence, leftMs: { ...count, description: "Time until the former holder's lease expires." } },
+    { fence, leftMs: { ...count, description: "Time remaining in the hand-back." } },
     { token, claimId: text, sessionRef, label: text },
   ),
   EndedHandBack: shape(

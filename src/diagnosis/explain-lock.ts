@@ -164,7 +164,7 @@ function explainDelay(item: NamedView, { nowMs, formatTime }: ExplanationClock):
   const until = leftMs === 0 ? "" : ` for another ${duration(leftMs)}, until ${formatTime(nowMs + leftMs)}`;
   const last = "lock" in item ? item.delayedBy : undefined;
   const why = item.handBacks?.length
-    ? "This is a hand-back: the last holder has not confirmed that it has stopped, so the cluster waits for its lease to expire."
+    ? "This is a hand-back: the last holder has not confirmed that it has stopped, so the cluster waits at least until its lease has expired."
     : "semaphore" in item
       ? "This is a lock-delay or a minimum hold time (--at-least). It cannot be shortened."
       : isAfterLoss(item)

@@ -200,7 +200,7 @@ describe("session kill", () => {
     expect(killed.code).toBe(0);
     // The lock is still unavailable. Without this hint, an operator would think that the kill failed.
     expect(killed.stdout).toMatch(
-      new RegExp(`^session ${ref} killed\nIts locks become available in \\d+s; `),
+      new RegExp(`^session ${ref} killed\nIts locks become available in \\d+s plus their lock-delay; `),
     );
     expect(killed.stdout).toContain("holdfast revoke NAME --fence FENCE --holder-is-gone");
     const found = await tools.request("POST", `/v1/sessions/${sessionId}:keepalive`);

@@ -305,10 +305,10 @@ export const lockCommands: CommandTable = {
     details: [
       "The holder keeps its other locks and is notified on its next renewal. `holdfast run` and the Holdfast client libraries stop",
       "before the deadline, and the lock then becomes available. Without --in, the hold ends immediately, but the lock is not",
-      "granted again until the holder has been notified or its lease has expired. With --holder-is-gone, it becomes available after",
-      "its lock-delay. If the holder is in fact alive, two clients run concurrently until it is notified, and only fencing tokens",
-      "protect their writes. --holder-is-gone also ends the hand-back of a hold that has already ended, for example in a restore.",
-      "It applies to one hold, and never shortens --at-least.",
+      "granted again until the holder has been notified, or one lock-delay after its lease has expired. With --holder-is-gone, it",
+      "becomes available after its lock-delay. If the holder is in fact alive, two clients run concurrently until it is notified, and",
+      "only fencing tokens protect their writes. --holder-is-gone also ends the hand-back of a hold that has already ended, for",
+      "example in a restore. It applies to one hold, and never shortens --at-least.",
     ],
     operands: { name: "lock or semaphore name" },
     options: {
@@ -461,8 +461,8 @@ export const sessionCommands: CommandTable = {
   "session kill [ref]": {
     summary: "force-close another client's session, or all sessions of an access token",
     details: [
-      "The session's locks are granted to others once the holder can no longer consider its lease valid, at the latest when its TTL",
-      "expires. Check with the owner first; `session show REF` shows who it is. If you know that the holder is dead, --holder-is-gone",
+      "The session's locks are granted to others one lock-delay after its lease expires, so that the holder has time to stop its",
+      "work. Check with the owner first; `session show REF` shows who it is. If you know that the holder is dead, --holder-is-gone",
       "makes its locks available after their lock-delay; this also works up to an hour after a kill without the flag. If the holder is",
       "in fact alive, two clients run concurrently until it is notified, and only fencing tokens protect their writes.",
     ],

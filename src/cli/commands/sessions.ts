@@ -141,13 +141,13 @@ async function killOfToken({ options, output }: Online<KillOptions>, name: strin
 
 /**
  * Describes when a killed session's locks become available. The holder may still trust its lease from an
- * earlier renewal, so the locks stay unavailable until that lease ends.
+ * earlier renewal, so the locks stay unavailable until that lease and their lock-delay have ended.
  */
 function formatAvailability(response: ApiResponse | undefined): string {
   const { claims = [], expiresInMs = 0 } = (response && viewOf<SessionView>(response)) ?? {};
   if (expiresInMs === 0 || !claims.some(({ state }) => state === "held")) return "";
   return (
-    `\nIts locks become available in ${age(expiresInMs)}; until then, the holder may still consider its lease valid.\n` +
+    `\nIts locks become available in ${age(expiresInMs)} plus their lock-delay; until then, the holder may still be working.\n` +
     "If you know that the holder is dead, repeat this command with --holder-is-gone within an hour. After that, free each lock with `holdfast revoke NAME --fence FENCE --holder-is-gone --reason TEXT`."
   );
 }

@@ -146,7 +146,7 @@ function revokeForm(holder: HolderView, revokeStatus: string): VirtualNode {
 
 function howToKill(ref: string): VirtualNode {
   return advice(
-    "It may be alive, so contact its owner first. This command kills the session; its locks become available when its lease expires:",
+    "It may be alive, so contact its owner first. This command kills the session; its locks become available after its lease and the lock-delay:",
     `holdfast session kill ${ref} --reason "…"`,
   );
 }
