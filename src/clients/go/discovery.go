@@ -52,7 +52,11 @@ func (n *nodes) maybeGrow(wanted int) {
 // connect opens the best matching address, unless another one is still within its time.
 func (n *nodes) connect(isUrgent bool, matches func(*address) bool) {
 	isBusy := func(a *address) bool { return a.query != nil && !a.query.isOver }
-	if slices.ContainsFunc(n.table.all, func(a *address) bool { return isBusy(a) && a.state == stateUnused && !a.query.isOverdue() }) {
+	share := 1.0
+	if n.respondedAt.IsZero() { // Two of five nodes may hang, and two full waits would use up a new client's timeout.
+		share = 0.5
+	}
+	if slices.ContainsFunc(n.table.all, func(a *address) bool { return isBusy(a) && a.state == stateUnused && !a.query.hasUsed(share) }) {
 		return
 	}
 	if a := n.table.nextToOpen(time.Now(), isUrgent, func(a *address) bool { return !isBusy(a) && matches(a) }); a != nil {

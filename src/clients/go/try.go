@@ -48,7 +48,12 @@ func (n *nodes) newTry(a *address, r request) *try {
 	return t
 }
 
-func (t *try) isOverdue() bool { return t.isUnreached || time.Now().After(t.overdueAt) }
+func (t *try) isOverdue() bool { return t.hasUsed(1) }
+
+// hasUsed reports whether this share of the time until the try is overdue has passed.
+func (t *try) hasUsed(share float64) bool {
+	return t.isUnreached || time.Since(t.sent).Seconds() > share*t.overdueAt.Sub(t.sent).Seconds()
+}
 
 // exchange returns an error, and no body, unless a node of this cluster responded or a gateway redirected.
 func (n *nodes) exchange(ctx context.Context, t *try, timeout time.Duration) (result response, err error) {

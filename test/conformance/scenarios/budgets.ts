@@ -1,4 +1,7 @@
 /** Handshakes are the scarce resource when a fleet starts, so a slow cluster must not make a client need more. */
+import { once } from "node:events";
+import { type AddressInfo, connect, createServer } from "node:net";
+import { pipeline } from "node:stream";
 import { expect } from "vitest";
 import { pause } from "../../support/wait.ts";
 import { dropPacketsAt } from "../black-hole.ts";
@@ -104,6 +107,31 @@ export const budgets: readonly Scenario[] = [
       scene.defer(await dropPacketsAt(dropped.map((address) => Number(address.split(":")[1]))));
       const nodeUrls = [...dropped.map((address) => `http://${address}`), scene.cluster.node("n1").url];
       const { client } = await scene.client({ nodeUrls, timeoutMs: 4_000 });
+
+      const { fence } = await client.lock(scene.name("a"));
+
+      expect((await scene.operator.holderOf(scene.name("a"))).fence).toBe(fence);
+    },
+  },
+  {
+    title: "gets its first lock although the first two endpoints that it tries hang",
+    isCostly: true,
+    needs: ["failover"],
+    async run(scene) {
+      const { hostname, port } = new URL(scene.cluster.node("n1").url);
+      const hung = new Set<number>();
+      const listen = async (index: number): Promise<string> => {
+        const server = createServer((socket) => {
+          if (hung.size < 2) hung.add(index);
+          if (hung.has(index)) socket.on("error", () => undefined).resume();
+          else pipeline(socket, connect(Number(port), hostname), socket, () => undefined);
+        }).listen(0, "127.0.0.1");
+        scene.defer(() => void server.close());
+        await once(server, "listening");
+        return `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+      };
+      const nodeUrls = await Promise.all([0, 1, 2].map(listen));
+      const { client } = await scene.client({ nodeUrls, timeoutMs: 10_000 });
 
       const { fence } = await client.lock(scene.name("a"));
 

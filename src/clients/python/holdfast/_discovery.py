@@ -7,6 +7,7 @@ such a query has succeeded.
 from __future__ import annotations
 
 import contextlib
+import math
 import time
 from typing import Callable
 
@@ -59,7 +60,9 @@ class Discovery:
         """Opens the best matching address, unless another one is still within its time."""
         table = self._transport.table
         busy = {a: a.query for a in list(table.all.values()) if a.query and not a.query.is_over}
-        if all(each.state is not State.UNUSED or query.is_overdue for each, query in busy.items()):
+        # Two of five nodes may hang, and two full waits would use up a new client's timeout.
+        share = 0.5 if self._transport.responded_at == math.inf else 1
+        if all(each.state is not State.UNUSED or query.has_used(share) for each, query in busy.items()):
             address = table.next_to_open(time.monotonic(), is_urgent, lambda a: a not in busy and matches(a))
             if address is not None:
                 self._query(address)

@@ -43,7 +43,11 @@ class Try:
 
     @property
     def is_overdue(self) -> bool:
-        return self.is_unreached or time.monotonic() > self._overdue_at
+        return self.has_used(1)
+
+    def has_used(self, share: float) -> bool:
+        """Returns whether this share of the time until it is overdue has passed."""
+        return self.is_unreached or time.monotonic() > self.sent + share * (self._overdue_at - self.sent)
 
     def record_unreached(self) -> None:
         self.is_unreached = not self.address.is_open

@@ -67,8 +67,10 @@ export class Discovery {
   /** Opens the best matching address, unless another one is still within its time. */
   connect(isUrgent: boolean, matches: AddressFilter, query: ApiRequest = clusterQuery): void {
     const [addresses, queries] = [this.#addresses, this.#queries];
+    // Two of five nodes may hang, and two full waits would use up a new client's timeout.
+    const share = addresses.respondedAtMs === undefined ? 0.5 : 1;
     for (const [{ state }, { attempt }] of queries)
-      if (state === "unused" && !addresses.isOverdue(attempt)) return;
+      if (state === "unused" && !addresses.isOverdue(attempt, share)) return;
     const next = addresses.table.nextToOpen(
       addresses.nowMs(),
       isUrgent,

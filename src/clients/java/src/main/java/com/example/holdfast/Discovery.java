@@ -63,7 +63,9 @@ final class Discovery {
   /** Opens the best matching address, unless another one is still within its time. */
   void connect(boolean isUrgent, Predicate<Address> matches) {
     List<Address> busy = nodes.table.ranked(Address::isQueried);
-    if (busy.stream().allMatch(each -> each.state != Address.State.UNUSED || each.query.isOverdue())) {
+    // Two of five nodes may hang, and two full waits would use up a new client's timeout.
+    double share = nodes.hasResponded() ? 1 : 0.5;
+    if (busy.stream().allMatch(each -> each.state != Address.State.UNUSED || each.query.hasUsed(share))) {
       nodes.table.nextToOpen(Clock.now(), isUrgent, matches.and(each -> !each.isQueried())).ifPresent(this::maybeQuery);
     }
   }

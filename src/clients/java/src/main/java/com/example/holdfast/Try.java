@@ -61,7 +61,12 @@ final class Try {
   }
 
   boolean isOverdue() {
-    return isUnreached() || Clock.now() - sent > request.heldMs + Math.min(timeoutMs / 2, OVERDUE_MS_MAX);
+    return hasUsed(1);
+  }
+
+  /** Returns true if this share of the time until it is overdue has passed. */
+  boolean hasUsed(double share) {
+    return isUnreached() || Clock.now() - sent > share * (request.heldMs + Math.min(timeoutMs / 2, OVERDUE_MS_MAX));
   }
 
   void abandon() {
