@@ -8,11 +8,12 @@ term, or when the slow one has gone silent.
 from __future__ import annotations
 
 import contextlib
+import math
 import socket
 import time
 import urllib.parse
 
-from ._addresses import SLOW_SECONDS, Address
+from ._addresses import SLOW_SECONDS, Address, State
 from ._concurrency import start_thread
 from ._discovery import Discovery
 from ._errors import Json
@@ -54,9 +55,12 @@ class FailoverWatch:
         """A new client's slow call is no reason, because its whole fleet may be starting."""
         address, is_poll = attempt.address, attempt.request.held > 0
         is_settled = time.monotonic() - self._transport.responded_at > OVERDUE_SECONDS_MAX
+        # A retry after a timeout has no time left to become overdue.
+        is_new = self._transport.responded_at == math.inf
+        is_late = is_new and bool(self._transport.table.ranked(lambda each: each.state is State.SILENT))
         if is_poll and self._transport.discover_at == 0:  # Its first request is a long poll.
             self._discovery.maybe_refresh(address)
-        elif attempt.is_overdue:
+        elif is_late or attempt.is_overdue:
             self._discovery.connect(True, lambda each: not each.is_same_node(address))
         elif address.is_open and (is_settled or is_poll) and self._may_poll(address):
             self._discovery.maybe_grow(2)

@@ -66,9 +66,11 @@ final class FailoverWatch {
   private void maybeConnectBeside(Address address, List<Try> tries) {
     boolean hasPoll = tries.stream().anyMatch(each -> each.request.heldMs > 0);
     boolean isSettled = Clock.now() - nodes.respondedAt > Try.OVERDUE_MS_MAX;
+    // A retry after a timeout has no time left to become overdue.
+    boolean isLate = !nodes.hasResponded() && !nodes.table.ranked(each -> each.state == Address.State.SILENT).isEmpty();
     if (hasPoll && nodes.discoverAt == 0) { // Its first request is a long poll.
       cluster.discovery.maybeRefresh(address);
-    } else if (tries.stream().anyMatch(Try::isOverdue)) {
+    } else if (isLate || tries.stream().anyMatch(Try::isOverdue)) {
       cluster.discovery.connect(true, each -> !each.isSameNode(address));
     } else if (address.isOpen() && (hasPoll || isSettled) && mayPoll(address)) {
       cluster.discovery.maybeGrow(2);
