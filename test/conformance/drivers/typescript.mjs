@@ -13,12 +13,12 @@ const features =
 let holdfast;
 let renewalThread;
 process.on("worker", (worker) => (renewalThread = worker));
-// The library unrefs the port on which the renewal thread reports.
+// Every runtime implements a port's `on` with this method.
 const hasThreadReported = new Promise((resolve) => {
-  const { unref } = MessagePort.prototype;
-  MessagePort.prototype.unref = function () {
-    if (this.listenerCount("message") > 0) this.on("message", (report) => report?.lease && resolve());
-    unref.call(this);
+  const { addEventListener } = MessagePort.prototype;
+  MessagePort.prototype.addEventListener = function (type, ...rest) {
+    addEventListener.call(this, type, ...rest);
+    if (type === "message") addEventListener.call(this, type, ({ data }) => data?.lease && resolve());
   };
 });
 const holds = new Map();
