@@ -72,6 +72,8 @@ const basis: Partial<Plan> = {
   traits: [],
   several: 0,
   suspectsEarly: false,
+  // The checks of an overloaded seed presume a leader that keeps its quorum.
+  isOverloaded: false,
 };
 
 /**
