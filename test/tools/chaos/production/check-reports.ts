@@ -1,5 +1,6 @@
 /** Compares what the cluster reports with the ledger. Each function is pure, and returns its violations. */
 import type { HistoryStatsView, HistoryView, JobsView } from "../../../../src/api/types.ts";
+import { overdueMsMax } from "../../../../src/clients/typescript/routing/try.ts";
 import { type Hold, isOfCrowd, type Ledger, type Task } from "./ledger.ts";
 
 /** The share of holds that reported gaps may hide. */
@@ -126,8 +127,11 @@ function outcomeOf({ task, end }: Hold, ledger: Ledger): string | undefined {
   return ending === "hang" && end?.state === "signaled" ? "terminated" : undefined;
 }
 
-function mayHaveUnseenGrant({ form, result, holds }: Task, ledger: Ledger): boolean {
+function mayHaveUnseenGrant({ form, sent, result, holds }: Task, ledger: Ledger): boolean {
   if (result === undefined || form === "elect" || ledger.allows("losses", result.ms)) return true;
+  // After a hang, a node grants a request that its client has abandoned, and the call acquires again.
+  const servedMs = (holds[0]?.begin ?? result).ms;
+  if (servedMs - sent.ms >= overdueMsMax && ledger.allows("outages", servedMs)) return true;
   return holds.length === 0 && result.code !== "ok";
 }
 

@@ -125,6 +125,20 @@ describe("the comparisons with the ledger", () => {
       expect(compare(row)).toHaveLength(1);
   });
 
+  it("allow one unseen grant to a call that waited through an outage, and to no other", () => {
+    const allowed = (between: string) => {
+      const waited = ledgerOf(`1 exclusive; ${between}; 1 begin 1; 1 end finished; 1 result ok`);
+      return [1, 2, 3].filter(
+        (holds) =>
+          compareStatistics(waited, { items: [{ name: "a", holds }], gaps: [] } as never).length === 0,
+      );
+    };
+
+    expect(allowed("event outages; later; healed")).toEqual([1, 2]);
+    expect(allowed("event outages; healed")).toEqual([1]);
+    expect(allowed("event timeouts; later; healed")).toEqual([1]);
+  });
+
   it("find a job with other runs or another state", () => {
     const runs = [{ outcome: "failed" }, { outcome: "succeeded" }];
     const compare = (job: object) =>
