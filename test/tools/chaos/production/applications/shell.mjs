@@ -7,7 +7,7 @@ const script = `
   trap 'sleep 0.2; echo "$1 end signaled"; exit 0' TERM
   echo "$1 begin $HOLDFAST_FENCE"
   if [ "$3" = fill-stderr ]; then seq 200000 >&2 & { sleep 1; seq 200000 >&2; } & fi
-  while [ "$3" = fill-stderr ] || [ "$3" = freeze ]; do echo "$1 working"; sleep 0.2 & wait $!; done
+  while [ "$3" != succeed ] && [ "$3" != fail ]; do echo "$1 working"; sleep 0.2 & wait $!; done
   sleep "$2" & wait $! || sleep 1
   if [ "$3" = fail ]; then echo "$1 end failed"; exit 1; fi
   trap '' TERM
