@@ -1,8 +1,8 @@
 /**
  * Keeps deploys away from the moments at which a lease has no time to spare: just before an outage, and the recovery
  * from a short one. A deploy saturates two cores, which delays keepalives on all simulated hosts (README.md).
- * So does the start of a fleet, which therefore overlaps no deploy. A new signing key costs each keepalive a second
- * round trip, and therefore overlaps no short outage.
+ * So does the start of a fleet, which therefore overlaps no deploy. A new signing key makes every application retry,
+ * and therefore overlaps neither a short outage nor the start of a fleet.
  */
 import type { Prng } from "../../../../src/base/prng.ts";
 import { pause } from "../../../support/wait.ts";
@@ -23,17 +23,17 @@ const keyChanges = [rotateIssuerKey, issuerOutage];
 export function withSpacing(play: Play): Play {
   let previous = Promise.resolve();
   let lastKeyChange = Promise.resolve();
-  let lastShortOutage = Promise.resolve();
+  let lastSensitive = Promise.resolve();
   return (event, random) => {
-    if (keyChanges.includes(event)) return (lastKeyChange = lastShortOutage.then(() => play(event, random)));
+    if (keyChanges.includes(event)) return (lastKeyChange = lastSensitive.then(() => play(event, random)));
     if (!spaced.includes(event)) return play(event, random);
-    const isShortOutage = event.impact === "outages";
-    const due = isShortOutage ? Promise.all([previous, lastKeyChange]) : previous;
+    const isSensitive = event.impact === "outages" || event === fleetStart;
+    const due = isSensitive ? Promise.all([previous, lastKeyChange]) : previous;
     const started = event === deploy ? previous : due.then(() => pause(settleMs));
     const ended = started.then(() => play(event, random));
     // Applications must also shut down and start without a quorum, so a long outage delays no deploy.
     previous = event.impact === "losses" ? started : ended;
-    if (isShortOutage) lastShortOutage = ended;
+    if (isSensitive) lastSensitive = ended;
     return ended;
   };
 }
