@@ -50,6 +50,7 @@ export const releases: readonly string[] = [
   "9fe79396",
   "f73ec4b8",
   "e2ef95a1",
+  "1b1a022e",
 ];
 
 /**
