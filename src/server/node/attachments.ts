@@ -203,7 +203,8 @@ export class Attachments {
     return change.state === "held" &&
       wasDisconnected &&
       listeners === undefined &&
-      sessionListeners === undefined
+      sessionListeners === undefined &&
+      !this.#hasRequestInFlight(claim)
       ? this.#cancelUnreported(claim)
       : undefined;
   }
