@@ -8,17 +8,20 @@ import type { Claim } from "../../core/locks/records.ts";
 /** The maximum number of these cancellations that are proposed but not yet applied. */
 export const cancellationsInFlightMax = 128;
 
-/** Proposes a cancel command, and calls `applied` once it is applied. */
-type ProposeCancel = (claimId: string, applied: () => void) => void;
+export interface CancellationsDeps {
+  /** Proposes a cancel command, and calls `applied` once it is applied. */
+  proposeCancel(claimId: string, applied: () => void): void;
+  isAbandoned(claim: Claim): boolean;
+}
 
 export class Cancellations {
-  readonly #propose: ProposeCancel;
+  readonly #deps: CancellationsDeps;
   /** Sessions take turns, so that a large backlog does not keep another session's waiter in its queue. */
   readonly #backlog = new RoundRobinQueue<Claim>();
   #inFlight = 0;
 
-  constructor(propose: ProposeCancel) {
-    this.#propose = propose;
+  constructor(deps: CancellationsDeps) {
+    this.#deps = deps;
   }
 
   add(claim: Claim): void {
@@ -30,9 +33,10 @@ export class Cancellations {
     while (this.#inFlight < cancellationsInFlightMax) {
       const claim = this.#backlog.next();
       if (claim === undefined) return;
-      if (claim.state !== "waiting") continue;
+      // The client may have returned while the claim was in the backlog.
+      if (claim.state !== "waiting" || !this.#deps.isAbandoned(claim)) continue;
       this.#inFlight++;
-      this.#propose(claim.id, () => {
+      this.#deps.proposeCancel(claim.id, () => {
         this.#inFlight--;
         this.#maybePropose();
       });

@@ -65,6 +65,24 @@ export type ClaimListener = (claim: Claim | undefined, view: View) => void;
  */
 export type SessionListener = (view: View | undefined) => void;
 
+/** Blocks the cancellation of the grants that a response shows. */
+export interface GrantReservation {
+  readonly kind: "reserved";
+  /** Must be called exactly once. If the response is sent, its grants are never canceled. */
+  settle(isSent: boolean): void;
+}
+
+/** A grant that a response shows is being canceled, so the response must not be sent. */
+export interface PendingCancellation {
+  readonly kind: "canceling";
+  /**
+   * Calls `resume` once the cancellation is applied or the term has ended. Returns an idempotent function that
+   * must be called when the response has been built again, or its request has ended. If `isOverdue`, no new
+   * cancellation starts until that call.
+   */
+  wait(resume: () => void, isOverdue: boolean): () => void;
+}
+
 export interface NodeStatus {
   /**
    * Set once this node has been removed from the cluster. A removed node redirects its clients and exits
@@ -217,14 +235,19 @@ export interface HoldfastNode {
    */
   watchSession(sessionId: string, listener: SessionListener): () => void;
   /**
-   * Must be called when a response that reports this claim is written. From then on, the client knows about
-   * the claim and may reconnect to resume it.
+   * Must be called before a response shows the grants with these fencing tokens. Only a leader that has applied
+   * all earlier terms knows which grants are being canceled. Any other node returns `not-leader`.
+   */
+  reserveGrants(fences: readonly number[]): GrantReservation | PendingCancellation | NotLeading;
+  /**
+   * Must be called when a response about this claim is written. The client then counts as connected, and a
+   * waiting claim gets a new grace period in which to poll.
    */
   recordResponded(claimId: string): void;
   /**
    * Must be called when a client disconnects before receiving the response to a request for this claim. If
    * the claim has `cancelOnDisconnect` and no other request in flight, this cancels a waiting claim, or
-   * releases a grant that was never reported to the client.
+   * releases a grant that no response has shown.
    */
   abandon(claimId: string): void;
   status(): NodeStatus;

@@ -298,8 +298,7 @@ class Driver implements NodeDriver {
     return () => {
       stop();
       const claim = this.#state.claims.get(claimId);
-      if (claim !== undefined && this.#leaderTerm !== undefined)
-        this.#attachments.recordRequestEnded(claim, this.#host.monotonicMs());
+      if (claim !== undefined) this.#leaderTerm?.recordRequestEnded(claim);
     };
   }
 
@@ -315,6 +314,10 @@ class Driver implements NodeDriver {
   *#waitingOf(sessionId: string): Generator<Claim, void, undefined> {
     const claims = this.#state.sessions.get(sessionId)?.claims.busy() ?? [];
     for (const claim of claims) if (claim.state === "waiting") yield claim;
+  }
+
+  reserveGrants(fences: readonly number[]): ReturnType<HoldfastNode["reserveGrants"]> {
+    return this.#leaderTerm?.reserveGrants(fences) ?? this.#notLeadingNow();
   }
 
   recordResponded(claimId: string): void {
@@ -676,7 +679,6 @@ class Driver implements NodeDriver {
     if (entry.kind === "configuration") this.#recordConfiguration();
     this.#host.applied?.(entry, outcome, changes, this.#state);
     this.changes.note(index, this.#state.wallMs, changes);
-    this.#attachments.recordNew(changes);
     this.#leaderTerm?.recordApplied(entry, outcome, changes);
   }
 

@@ -14,10 +14,10 @@ import type { Claim, ClaimChange, MachineState } from "../../core/locks/records.
 import { replicasWithout } from "../../core/raft/configuration.ts";
 import type { Raft } from "../../core/raft/raft.ts";
 import type { LogIndex, ReadReady } from "../../core/raft/types.ts";
-import { type Attachments, type CancelRequest, UndeliveredGrants } from "./attachments.ts";
+import type { Attachments } from "./attachments.ts";
 import { Cancellations } from "./cancellations.ts";
 import { type ClusterClock, createClusterClock } from "./clock.ts";
-import type { NotLeading, Proposal, ReadReply, Reply, View } from "./contract.ts";
+import type { HoldfastNode, NotLeading, Proposal, ReadReply, Reply, View } from "./contract.ts";
 import { HandOffs } from "./hand-offs.ts";
 import type { NodeHost, RetainedOptions } from "./host.ts";
 import { ProposalAdmission } from "./proposal-admission.ts";
@@ -40,6 +40,7 @@ import {
   type QuorumBudget,
   quorumBudgetOf,
 } from "./state-budget.ts";
+import { UndeliveredGrants } from "./undelivered-grants.ts";
 
 /** The parts of the node that outlive a term. */
 export interface LeaderTermDeps {
@@ -93,13 +94,20 @@ export class LeaderTerm {
   readonly #pending = new PendingProposals();
   readonly #handOffs: HandOffs | undefined;
   readonly #reads = new Reads();
-  readonly #undelivered = new UndeliveredGrants();
+  readonly #undelivered = new UndeliveredGrants({
+    proposeCancel: (claimId, fence, done) => this.#proposeCancel(claimId, fence, done),
+    reconsider: (claimId) => {
+      const claim = this.#state.claims.get(claimId);
+      if (claim !== undefined) this.#maybeCancelGrant(claim);
+    },
+  });
   /** Its backlog ends with the term. The next leader cancels those waiters after the grace period. */
-  readonly #cancellations = new Cancellations((claimId, applied) => {
-    this.#queue.add({ kind: "cancel", claimId, fence: undefined }, ({ kind }) => {
-      if (kind === "applied") applied();
-    });
-    this.#deps.requestTurn();
+  readonly #cancellations = new Cancellations({
+    proposeCancel: (claimId, applied) =>
+      this.#proposeCancel(claimId, undefined, ({ kind }) => {
+        if (kind === "applied") applied();
+      }),
+    isAbandoned: (claim) => this.#attachments.isAbandoned(claim),
   });
   readonly #afterTakeover: (() => void)[] = [];
   /** The total string length of the proposals that are not applied yet. */
@@ -147,9 +155,8 @@ export class LeaderTerm {
 
   /** Ends the term and responds to every pending request. */
   end(view: View): void {
-    this.#undelivered.clear();
     this.#reads.dropAll(this.#deps.notLeadingNow());
-    // Dropping a cancel command sends the responses that were deferred behind it.
+    // Dropping a cancel command resumes the responses that wait for it.
     this.#queue.dropAll();
     this.#pending.dropAll();
     this.#attachments.endTerm(view);
@@ -200,7 +207,7 @@ export class LeaderTerm {
     this.#pendingTextLength += textLength;
     const waiter: ProposalCallback = (result) => {
       this.#pendingTextLength -= textLength;
-      this.#respond(result, reply);
+      reply(result.kind === "applied" ? result : this.#toFailureReply(result));
     };
     if (this.#handOffs?.mayDefer(this.#state, proposal, this.#pending.size) === true)
       this.#queue.addDeferred(proposal, waiter);
@@ -236,45 +243,11 @@ export class LeaderTerm {
     this.#deps.requestTurn();
   }
 
-  /** Handles a request for this claim that was closed before its response was written. */
-  abandon(claimId: string): void {
-    const claim = this.#state.claims.get(claimId);
-    if (claim !== undefined) this.#proposeCancel(claim, this.#attachments.abandon(claim));
-  }
-
   #toFailureReply(
     result: Exclude<ProposalResult, { kind: "applied" }>,
   ): Exclude<Reply<never>, { kind: "applied" }> {
     if (result.kind === "unknown") return { kind: "indeterminate" };
     return result.kind === "unwritable" ? result : this.#deps.notLeadingNow();
-  }
-
-  /**
-   * Responds to a proposal. A response about a grant that is being cancelled waits until the cancel command
-   * is applied.
-   */
-  #respond(result: ProposalResult, reply: (reply: Reply<Outcome>) => void): void {
-    if (result.kind !== "applied") return reply(this.#toFailureReply(result));
-    const { outcome, revision } = result;
-    if (!("claim" in outcome) || !this.#undelivered.has(outcome.claim.id)) return reply(result);
-    const { kind } = outcome;
-    const isOwnClaim = kind === "claim" || kind === "shrunk";
-    this.#undelivered.deferResponse(() => {
-      // Look up the claim again, because the record in the outcome goes stale once the hold is moved to
-      // packed storage.
-      const claim = this.#state.claims.get(outcome.claim.id) ?? outcome.claim;
-      // If the claim is the one that this request was for, report that it has ended. Otherwise report an
-      // unknown outcome, so that the client retries as it would after a leader change.
-      if (claim.state === "ended" && isOwnClaim)
-        reply({ kind: "applied", outcome: { kind: "claim-ended", claim }, revision });
-      else reply({ kind: "indeterminate" });
-    });
-  }
-
-  #flushDeferred(): void {
-    for (const respond of this.#undelivered.takeResponses()) respond();
-    this.completeReads();
-    for (const claimId of this.#undelivered.takeAbandoned()) this.abandon(claimId);
   }
 
   recordReadsConfirmed(reads: readonly ReadReady[]): void {
@@ -286,13 +259,57 @@ export class LeaderTerm {
   }
 
   completeReads(): void {
-    if (this.#undelivered.isEmpty) this.#reads.completeReady(this.#state.revision, this.view);
+    this.#reads.completeReady(this.#state.revision, this.view);
   }
 
   /** Passed around as a function, so that a view is created only if a listener needs one. */
   readonly view = (): View => {
     return { state: this.#state, clusterTimeMs: this.#stamp(), revision: this.#state.revision };
   };
+
+  // ---- disconnected clients -------------------------------------------------------------------------------
+
+  /** Handles a request for this claim that was closed before its response was written. */
+  abandon(claimId: string): void {
+    const claim = this.#state.claims.get(claimId);
+    if (claim === undefined) return;
+    this.#attachments.recordDisconnected(claim);
+    if (claim.state === "waiting" && this.#attachments.isAbandoned(claim)) this.#cancellations.add(claim);
+    else this.#maybeCancelGrant(claim);
+  }
+
+  recordRequestEnded(claim: Claim): void {
+    this.#attachments.recordRequestEnded(claim, this.#host.monotonicMs());
+    this.#maybeCancelGrant(claim);
+  }
+
+  reserveGrants(fences: readonly number[]): ReturnType<HoldfastNode["reserveGrants"]> {
+    // An entry of an earlier term that is not applied yet may cancel one of these grants.
+    if (this.#state.revision < this.#raft.termStartIndex) return this.#deps.notLeadingNow();
+    return this.#undelivered.reserve(fences);
+  }
+
+  /** A waiter can be granted before its cancellation is applied, so that grant is canceled in turn. */
+  #recordGrants(changes: readonly ClaimChange[], revision: number): void {
+    for (const change of changes) this.#undelivered.recordChange(change, revision);
+    for (const { claim } of changes) {
+      // Another process of the same named holder has left the queue in order to use this grant.
+      const denial = claim.end?.denial;
+      const shared = denial?.kind === "already-held" ? this.#state.claims.get(denial.claimId) : undefined;
+      if (shared !== undefined) this.#undelivered.keep(shared);
+    }
+    for (const { claim } of changes) this.#maybeCancelGrant(claim);
+  }
+
+  #maybeCancelGrant(claim: Claim): void {
+    if (claim.state === "held" && this.#attachments.isAbandoned(claim)) this.#undelivered.maybeCancel(claim);
+  }
+
+  /** Without a fencing token, the command cancels the claim only if it is still waiting. */
+  #proposeCancel(claimId: string, fence: number | undefined, waiter: ProposalCallback): void {
+    this.#queue.add({ kind: "cancel", claimId, fence }, waiter);
+    this.#deps.requestTurn();
+  }
 
   // ---- time and the leader's own proposals ----------------------------------------------------------------
 
@@ -408,21 +425,6 @@ export class LeaderTerm {
     this.#queue.addFirst({ kind: "found", clusterId, firstFence, settings }, () => undefined);
   }
 
-  #proposeCancel(claim: Claim, request: CancelRequest | undefined): void {
-    if (request === undefined) return;
-    const { claimId, fence } = request;
-    // Only a cancel command with a fencing token can release a grant, so only such a command has responses
-    // deferred behind it.
-    if (fence === undefined) return this.#cancellations.add(claim);
-    const isResponseWaiting = this.#reads.isAnyReady(this.#state.revision);
-    if (!this.#undelivered.add(claimId, isResponseWaiting)) return;
-    this.#queue.add({ kind: "cancel", claimId, fence }, () => {
-      this.#undelivered.remove(claimId);
-      if (this.#undelivered.isEmpty) this.#flushDeferred();
-    });
-    this.#deps.requestTurn();
-  }
-
   // ---- appending ------------------------------------------------------------------------------------------
 
   /**
@@ -493,10 +495,10 @@ export class LeaderTerm {
     changes: readonly ClaimChange[],
   ): void {
     this.#handOffs?.record(changes);
+    if (index >= this.#raft.termStartIndex) this.#recordGrants(changes, index);
     this.#pending.settle(index, term, outcome);
     if (index === this.#raft.termStartIndex) this.#startAttachments();
-    for (const change of changes)
-      this.#proposeCancel(change.claim, this.#attachments.handleChange(change, this.view));
+    for (const change of changes) this.#attachments.handleChange(change, this.view);
     // Each entry handles a limited number of deadlines. If more expired deadlines remain, propose another
     // time entry immediately.
     if (this.isServing) this.#maybeAdvanceTime(this.#state.now);

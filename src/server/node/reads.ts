@@ -23,13 +23,8 @@ export class Reads {
     for (const read of ready) this.#ready.push(read);
   }
 
-  /** Returns true if at least one read can complete once `revision` is applied. */
-  isAnyReady(revision: number): boolean {
-    return (this.#ready[0]?.index ?? Infinity) <= revision;
-  }
-
   completeReady(revision: number, view: () => View): void {
-    while (this.isAnyReady(revision)) {
+    while ((this.#ready[0]?.index ?? Infinity) <= revision) {
       const { readId } = this.#ready.shift() as ReadReady;
       this.#take(readId)?.({ kind: "confirmed", view: view() });
     }

@@ -6,7 +6,8 @@ import { DriverFixture } from "./harness.ts";
 const waiters = Array.from({ length: 2_000 }, (_, i) => `w${i}`);
 
 function leaderWithWaiters() {
-  const fixture = new DriverFixture({ settings: { disconnectGraceMs: 1_000 } }).lead();
+  const settings = { disconnectGraceMs: 1_000, rememberedClaimsPerSession: waiters.length };
+  const fixture = new DriverFixture({ settings }).lead();
   fixture.contend(600_000);
   fixture.open("flood", 600_000);
   for (const id of waiters) {
@@ -36,14 +37,26 @@ it.each(["abandon", "recordResponded"] as const)(
 );
 
 it("another session's waiter does not wait for the whole backlog", () => {
-  const { fixture, countEnded } = leaderWithWaiters();
+  const { fixture } = leaderWithWaiters();
   for (const id of [...waiters, "d"]) fixture.node.abandon(id);
 
-  let endedBefore = Number.NaN;
-  fixture.node.watchSession("s", () => (endedBefore = countEnded()));
   fixture.settle();
 
+  const revisionOf = (id: string) => fixture.node.staleView().state.claims.get(id)?.revision ?? Number.NaN;
+  const endedBefore = waiters.filter((id) => revisionOf(id) < revisionOf("d")).length;
   expect(endedBefore).toBe(cancellationsInFlightMax + 1);
+});
+
+it("a waiter that returns while it is in the backlog keeps its place", () => {
+  const { fixture, countEnded } = leaderWithWaiters();
+  for (const id of waiters) fixture.node.abandon(id);
+
+  fixture.node.watchClaim("w1998", () => undefined);
+  fixture.node.trackRequest("flood", "w1999");
+  fixture.settle();
+
+  expect(countEnded()).toBe(waiters.length - 2);
+  expect(["w1998", "w1999"].map((id) => fixture.claimState(id))).toEqual(["waiting", "waiting"]);
 });
 
 it.each([

@@ -285,68 +285,17 @@ describe("client disconnects", () => {
     expect(fixture.claimState("d")).toBe("ended");
   });
 
-  it("a grant whose client has disconnected is not exposed by an already-held or shrink response", () => {
-    const fixture = new DriverFixture().lead();
-    fixture.open("s", 60_000);
-    fixture.settle();
-    const claim = (claimId: string, semaphore: boolean) => ({
-      kind: "acquire" as const,
-      sessionId: "s",
-      claimId,
-      resources: [
-        semaphore
-          ? { kind: "semaphore" as const, name: "p", permits: 3, capacity: 3 }
-          : { kind: "lock" as const, name: "a", mode: "exclusive" as const },
-      ],
-      waitMs: 0,
-      lockDelayMs: 0,
-      maxHoldMs: undefined,
-      minHoldMs: undefined,
-      owner: semaphore ? undefined : "job",
-      metadata: [],
-      cancelOnDisconnect: true,
-    });
-    // The client sends a request, loses its connection and sends another request. All of this happens before
-    // the first request is applied.
-    fixture.node.propose(claim("c1", false), () => fixture.node.abandon("c1"));
-    const again = fixture.propose(claim("c2", false));
-    fixture.settle();
-    fixture.node.propose(claim("p1", true), () => fixture.node.abandon("p1"));
-    const shrunk = fixture.propose({ kind: "shrink", sessionId: "s", claimId: "p1", permits: 1 });
-    fixture.settle();
-
-    expect(again.reply).toEqual({ kind: "indeterminate" });
-    expect(shrunk.reply).toMatchObject({ kind: "applied", outcome: { kind: "claim-ended" } });
-    expect(fixture.propose(claim("c3", false))).toBeDefined();
-    fixture.settle();
-    expect(fixture.node.staleView().state.claims.get("c3")?.state).toBe("held");
-  });
-
-  it("a grant that never reached its client is released, and a concurrent retry gets claim-ended", () => {
+  it("a grant that never reached its client is released", () => {
     const fixture = new DriverFixture().lead();
     fixture.contend();
-    // The client waiting on claim `d` disconnects while the release is being written. A retry for `d` arrives
-    // while the cancellation is in flight.
+    // The client waiting on claim `d` disconnects while the release is being written.
     fixture.isDiskSlow = true;
     fixture.release("s", "c");
     fixture.settle();
     fixture.node.abandon("d");
-    const retry = fixture.acquire("s", "d", 6_000);
     fixture.resumeDisk();
 
     expect(fixture.claimState("d")).toBe("ended");
-    expect(retry.reply).toMatchObject({ kind: "applied", outcome: { kind: "claim-ended" } });
-  });
-
-  it("a grant that a response has already reported is kept", () => {
-    const fixture = new DriverFixture().lead();
-    fixture.contend();
-    fixture.node.recordResponded("c");
-
-    fixture.node.abandon("c");
-    fixture.settle();
-
-    expect(fixture.claimState("c")).toBe("held");
   });
 
   it("a grant from an earlier term is kept, because another leader may have reported it", () => {
@@ -354,7 +303,6 @@ describe("client disconnects", () => {
     fixture.open("s", 60_000);
     fixture.acquire("s", "c");
     fixture.commit();
-    fixture.node.recordResponded("c");
     fixture.depose();
     fixture.winElection();
     retryAndDisconnect(fixture);
@@ -374,25 +322,6 @@ describe("client disconnects", () => {
     retryAndDisconnect(fixture);
 
     expect(fixture.claimState("c")).toBe("held");
-  });
-
-  it("a retry of an abandoned grant gets claim-ended, regardless of the number of intervening entries", () => {
-    const fixture = new DriverFixture({ queuedProposals: 20_000, logBytes: 1 << 30 }).lead();
-    fixture.open("s", 60_000_000);
-    fixture.settle();
-    fixture.isDiskSlow = true;
-    fixture.acquire("s", "c", 0, () => fixture.node.abandon("c"));
-    fixture.settle();
-    const retry = fixture.acquire("s", "c");
-    // The response must not be built from the hold's old record. After this many entries without an access, a
-    // hold is moved to packed storage.
-    for (let i = 0; i < 12_000; i++)
-      fixture.node.propose({ kind: "release", sessionId: "s", claimId: `x${i}` }, () => undefined);
-    fixture.resumeDisk();
-    fixture.settle();
-
-    expect(fixture.claimState("c")).toBe("ended");
-    expect(retry.reply).toMatchObject({ kind: "applied", outcome: { kind: "claim-ended" } });
   });
 
   it("polling one claim does not keep other claims alive", () => {

@@ -18,23 +18,6 @@ describe("a deposed leader", () => {
       "not-leader",
     );
   });
-
-  it("reports an unknown outcome for a retry whose grant it was cancelling", () => {
-    const fixture = new DriverFixture(three).winElection();
-    fixture.open("s");
-    fixture.commit();
-    fixture.acquire("s", "c", 0, () => {
-      fixture.isDiskSlow = true;
-      fixture.node.abandon("c");
-    });
-    const retry = fixture.acquire("s", "c");
-    fixture.commit();
-    expect([fixture.kinds().slice(-2), retry.reply]).toEqual([["acquire", "acquire"], undefined]);
-
-    fixture.depose();
-
-    expect(retry.reply).toEqual({ kind: "indeterminate" });
-  });
 });
 
 describe("a leader", () => {

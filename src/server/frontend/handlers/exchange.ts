@@ -11,10 +11,11 @@ import { InvariantError, present } from "../../../base/assert.ts";
 import { LinkedList, type ListNode } from "../../../base/linked-list.ts";
 import type { Outcome } from "../../../core/locks/outcomes.ts";
 import type { Settings } from "../../../core/locks/settings.ts";
-import type { HoldfastNode, NotLeading, Proposal, View } from "../../node/contract.ts";
+import type { GrantReservation, HoldfastNode, NotLeading, Proposal, View } from "../../node/contract.ts";
 import { perClass, realmOfCaller } from "../listener/fair-share.ts";
 import type { ListenerLimits } from "../listener/limits.ts";
 import type { HttpServerOptions } from "./contract.ts";
+import { GrantGate, outcomeAfterCancellation } from "./grant-gate.ts";
 import type { HistorySearches } from "./history/searches.ts";
 import type { LeaderGate } from "./leader-gate.ts";
 import { type Admission, unreadBytesMax } from "./load-shedding/admission.ts";
@@ -76,11 +77,10 @@ interface BatchPart {
   /** The enclosing batch request, which outlives this operation. */
   readonly whole: Exchange;
   readonly budget: ResponseBudget;
-  /**
-   * Records that this operation's result mentions a live claim. The claim counts as reported to the client
-   * only once the whole batch response is sent.
-   */
+  /** Records that this operation's result is about a live claim. That takes effect when the batch is sent. */
   readonly addNamedClaim: (claimId: string) => void;
+  /** Takes over the reservation of the grants that this operation's result shows, until the batch ends. */
+  readonly addReservation: (reservation: GrantReservation) => void;
   /**
    * Returns an error if the batch's results are already too large, so that a read operation can skip building
    * a result that would be dropped.
@@ -179,6 +179,9 @@ export class Exchange<Id extends RouteId = RouteId> {
   readonly param: string;
   readonly requestClass: RequestClass;
   readonly #proxy: RequestProxy | undefined;
+  readonly #gate: GrantGate = new GrantGate(this);
+  /** Clients must not act on a stale read, so its response skips the gate. */
+  #isStaleRead = false;
   #isOver = false;
   #hasHungUp = false;
   /** True while the outcome of a write is unknown. */
@@ -287,6 +290,12 @@ export class Exchange<Id extends RouteId = RouteId> {
         }
         if (reply.kind !== "applied") return this.sendUnapplied(reply, generatedIds);
         const { outcome, revision } = reply;
+        this.onWithheld(() => {
+          const view = node.staleView();
+          const ended = outcomeAfterCancellation(outcome, view);
+          if (ended === undefined) this.sendUnapplied({ kind: "indeterminate" }, generatedIds);
+          else onApplied({ outcome: ended, revision, view });
+        });
         onApplied({ outcome, revision, view: node.staleView() });
       }),
     );
@@ -300,7 +309,8 @@ export class Exchange<Id extends RouteId = RouteId> {
    */
   read(render: (view: View) => void, isEnough: (view: View) => boolean): void {
     const { node, request } = this;
-    if ((request.query as ReadQuery).consistency === "stale") {
+    this.#isStaleRead = (request.query as ReadQuery).consistency === "stale";
+    if (this.#isStaleRead) {
       const { stalenessMs } = node.status();
       const view = node.leaderView() ?? node.staleView();
       // A node that has never caught up with a leader cannot report how stale its state is.
@@ -342,6 +352,7 @@ export class Exchange<Id extends RouteId = RouteId> {
       let confirmed: View | undefined = reply.view;
       const finishRead = (): void => {
         if (this.#isOver) return;
+        this.onWithheld(finishRead);
         const budgetProblem = this.request.part?.checkBudget();
         const notLeading = confirmed === undefined ? node.notLeading() : undefined;
         if (budgetProblem !== undefined) this.problem(budgetProblem);
@@ -413,6 +424,14 @@ export class Exchange<Id extends RouteId = RouteId> {
     this.#shutDown = shutDown;
   }
 
+  /**
+   * Registers a callback that responds from the current state, if the next response is withheld because it shows
+   * a grant that is being canceled. `write` and `readConfirmed` register their own.
+   */
+  onWithheld(respondAgain: () => void): void {
+    this.#gate.onWithheld(respondAgain);
+  }
+
   /** Must be called when the client disconnects. Does nothing if the response has already been sent. */
   handleHangUp(): void {
     if (!this.#end()) return;
@@ -426,23 +445,24 @@ export class Exchange<Id extends RouteId = RouteId> {
   }
 
   /**
-   * Sends a JSON response. `named` lists the live claims that the response mentions, which from then on count
-   * as reported to the client.
+   * Sends a JSON response, unless the gate withholds it (`grant-gate.ts`). `named` lists the live claims whose
+   * client counts as connected because of this response.
    */
   respond(status: number, body: object, named?: readonly string[]): void {
     if (this.#isOver) return;
     // Serialize before ending the request, so that the client still gets a 500 if serialization fails.
-    this.guard(() => this.respondJson(status, JSON.stringify(body), named));
+    this.guard(() => {
+      const json = JSON.stringify(body);
+      if (this.#isAdmitted(json)) this.respondUngated(status, json, named);
+    });
   }
 
-  /** Responds to a read that lists holds. A client may rely on a confirmed read, so the leader must not cancel them. */
-  respondWithHolds(body: object, holds: readonly { readonly claimId: string }[]): void {
-    const isStale = (this.request.query as ReadQuery).consistency === "stale";
-    this.respond(200, body, isStale ? [] : holds.map(({ claimId }) => claimId));
+  #isAdmitted(json: string): boolean {
+    return this.#isStaleRead || this.#gate.admit(json);
   }
 
-  /** Like `respond`, for a body that is already serialized. */
-  respondJson(status: number, json: string, named: readonly string[] = []): void {
+  /** Sends a body that clients must not act on, or whose parts have passed the gate one by one. */
+  respondUngated(status: number, json: string, named: readonly string[] = []): void {
     if (!this.#end()) return;
     const { part } = this.request;
     for (const claimId of named)
@@ -481,6 +501,7 @@ export class Exchange<Id extends RouteId = RouteId> {
     if (this.#isOver) return;
     const body = problemBody(problem, this.requestId, this.context.options);
     const json = JSON.stringify(body);
+    if (!this.#isAdmitted(json)) return;
     this.#end();
     Object.assign(this.#headers, headersFor(problem.code));
     this.#write(body.status, problemType, json);
@@ -505,6 +526,12 @@ export class Exchange<Id extends RouteId = RouteId> {
       this.setHeader("holdfast-leader", url);
     }
     this.problem(unappliedProblem(this.context.options, reply));
+  }
+
+  /** Responds to a request that has outlived the leader's term. Only one that wrote nothing is redirected. */
+  sendTermEnded(reply: NotLeading): void {
+    if (this.#generatedIds === undefined) this.sendToLeader(reply);
+    else this.sendUnapplied({ kind: "indeterminate" }, this.#generatedIds);
   }
 
   /** Sends the error response for a proposal that was not applied. */

@@ -24,7 +24,7 @@ export class BusyLeader {
   readonly #queued: IncomingRequest[] = [];
   readonly #context: HttpContext;
 
-  constructor(fixture = new DriverFixture({ queuedProposals: 10_000 }).lead()) {
+  constructor(fixture = new DriverFixture({ queuedProposals: 20_000, logBytes: 1 << 30 }).lead()) {
     this.fixture = fixture;
     const host = { after: () => () => undefined, randomHex: (bytes: number) => "ab".repeat(bytes) };
     this.#context = createContext(optionsFor(fixture.node), undefined, host, {

@@ -31,8 +31,11 @@ export function scheduleScan<Result>(
       running = { scan: start(first), state: first.state };
     }
     const next = running.scan.next();
-    if (next.done === true) finish(next.value as Result, latestView());
-    return next.done !== true;
+    if (next.done !== true) return true;
+    const respond = (): void => finish(next.value as Result, latestView());
+    exchange.onWithheld(respond);
+    respond();
+    return false;
   };
   context.scans.submit(realmOfCaller(request.caller), (done) => {
     let hasMore = false;

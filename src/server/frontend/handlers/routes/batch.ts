@@ -5,6 +5,7 @@
  */
 import { batchMax, batchOperations } from "../../../../api/schemas.ts";
 import { LinkedList } from "../../../../base/linked-list.ts";
+import type { GrantReservation } from "../../../node/contract.ts";
 import { realmOfCaller } from "../../listener/fair-share.ts";
 import { ClientConnection, type Exchange } from "../exchange.ts";
 import type { Dispatch, HandlerRequest } from "../handler-request.ts";
@@ -79,6 +80,8 @@ class RunningBatch {
    */
   readonly #named: string[] = [];
   readonly #acquired: string[] = [];
+  /** Keeps the leader from canceling the grants in the buffered results. */
+  readonly #reservations: GrantReservation[] = [];
   readonly #renewed = new Set<unknown>();
   /** Total length of the results. */
   #characters = 0;
@@ -99,7 +102,10 @@ class RunningBatch {
     const exchange = this.#exchange;
     this.#pendingCount = operations.length;
     exchange.beginWrite();
-    exchange.onEnd(() => this.#releaseBuffered());
+    exchange.onEnd(() => {
+      this.#releaseBuffered();
+      this.#settleReservations(false);
+    });
     exchange.onHangUp(() => {
       for (const pending of this.#inFlight) pending.handleHangUp();
       for (const claimId of this.#acquired) exchange.node.abandon(claimId);
@@ -171,6 +177,10 @@ class RunningBatch {
             this.#named.push(claimId);
             if (op === "acquire") this.#acquired.push(claimId);
           },
+          addReservation: (reservation) => {
+            if (this.#exchange.isOver) reservation.settle(false);
+            else this.#reservations.push(reservation);
+          },
         },
       },
       match,
@@ -196,6 +206,10 @@ class RunningBatch {
     this.#characters = 0;
   }
 
+  #settleReservations(isSent: boolean): void {
+    for (const reservation of this.#reservations.splice(0)) reservation.settle(isSent);
+  }
+
   #reject(i: number, problem: Problem): void {
     const { requestId, context } = this.#exchange;
     const body = problemBody(problem, requestId, context.options);
@@ -212,8 +226,9 @@ class RunningBatch {
     if (this.#isRedirected)
       return this.#exchange.sendToLeader({ kind: "not-leader", leader: node.status().leader });
     this.#releaseBuffered();
-    this.#exchange.guard(() =>
-      this.#exchange.respondJson(200, `{"results":[${this.#results.join(",")}]}`, this.#named),
-    );
+    this.#exchange.guard(() => {
+      this.#settleReservations(true);
+      this.#exchange.respondUngated(200, `{"results":[${this.#results.join(",")}]}`, this.#named);
+    });
   }
 }

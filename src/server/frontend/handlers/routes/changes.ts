@@ -148,7 +148,7 @@ function respondWithChanges(exchange: Exchange, found: ChangeScanResult, since: 
   const listOf = (key: string, all: readonly string[]): string =>
     all.length === 0 ? "" : `,"${key}":[${all.join(",")}]`;
   const others = listOf("revoked", serialized.revoked) + listOf("notes", serialized.notes);
-  exchange.respondJson(
+  exchange.respondUngated(
     200,
     `{"revision":${revision}${flags},"changes":[${serialized.changes.join(",")}]${others}}`,
   );

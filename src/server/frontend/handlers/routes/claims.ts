@@ -75,9 +75,6 @@ function acquire(
   const generatedIds = body.claimId === undefined ? { claimId } : undefined;
   attach(exchange, sessionId, claimId);
   const onApplied = ({ outcome, view }: AppliedProposal): void => {
-    // The client now relies on the existing hold, even if another client acquired it, so mark the claim as
-    // reported.
-    if (outcome.kind === "already-held") node.recordResponded(outcome.claim.id);
     if (outcome.kind !== "claim")
       return exchange.problem(problemForOutcome(outcome, view, exchange.budget()));
     if (outcome.claim.state !== "waiting" || body.pollMs === 0)

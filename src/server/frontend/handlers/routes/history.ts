@@ -57,7 +57,8 @@ function serve<Result>(
     let next: ReturnType<Merging<Result>["next"]> | undefined;
     exchange.guard(() => {
       next = exchange.isOver ? undefined : merging?.next(received);
-      if (next?.done === true) exchange.respond(200, { ...asOf, ...render(next.value, query) });
+      if (next?.done === true)
+        exchange.respondUngated(200, JSON.stringify({ ...asOf, ...render(next.value, query) }));
     });
     if (next === undefined || next.done === true) return searches.slots.release(realm);
     deadlineMs ??= performance.now() + mergeMsMax;

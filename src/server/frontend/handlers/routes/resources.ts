@@ -5,7 +5,7 @@
 import type { Caller } from "../../../../api/access.ts";
 import { resolveResourceName } from "../../../../core/locks/names.ts";
 import type { LiveLock, LiveSemaphore } from "../../../../core/locks/records.ts";
-import type { Proposal } from "../../../node/contract.ts";
+import type { Proposal, View } from "../../../node/contract.ts";
 import { expiredToken, hasExpired } from "../../listener/authenticate.ts";
 import type { Exchange } from "../exchange.ts";
 import { kindMismatch, problemForOutcome, semaphoreUnknown } from "../render/outcomes.ts";
@@ -21,10 +21,9 @@ export function getLock(exchange: Exchange<"get-lock">): void {
       const found = view.state.resources.get(name);
       if (hasExpired(caller) && !isHeldBy(found, caller)) exchange.problem(expiredToken);
       else if (found === undefined) exchange.respond(200, freeLockView(name, view));
-      else if (found.kind === "lock") {
-        const body = lockView(found, view, exchange.budget(), query.fence);
-        exchange.respondWithHolds(body, body.holders);
-      } else exchange.problem(kindMismatch(name, found.kind));
+      else if (found.kind === "lock")
+        exchange.respond(200, lockView(found, view, exchange.budget(), query.fence));
+      else exchange.problem(kindMismatch(name, found.kind));
     },
     (view) => view.state.resources.get(resolveResourceName(view.state, requestedName))?.kind !== "semaphore",
   );
@@ -42,10 +41,9 @@ export function getSemaphore(exchange: Exchange<"get-semaphore">): void {
       const name = resolveResourceName(view.state, requestedName);
       const found = view.state.resources.get(name);
       if (found === undefined) exchange.problem(semaphoreUnknown(name));
-      else if (found.kind === "semaphore") {
-        const body = semaphoreView(found, view, exchange.budget(), exchange.request.query.fence);
-        exchange.respondWithHolds(body, body.holders);
-      } else exchange.problem(kindMismatch(name, found.kind));
+      else if (found.kind === "semaphore")
+        exchange.respond(200, semaphoreView(found, view, exchange.budget(), exchange.request.query.fence));
+      else exchange.problem(kindMismatch(name, found.kind));
     },
     (view) => view.state.resources.get(resolveResourceName(view.state, requestedName))?.kind === "semaphore",
   );
@@ -63,12 +61,16 @@ export function deleteSemaphore(exchange: Exchange<"delete-semaphore">): void {
 
 function write(exchange: Exchange, proposal: Proposal): void {
   exchange.write(proposal, ({ outcome, revision, view }) => {
-    if (outcome.kind === "semaphore")
-      exchange.respond(
-        outcome.created ? 201 : 200,
-        semaphoreView(outcome.semaphore, view, exchange.budget()),
-      );
-    else if (outcome.kind === "semaphore-deleted")
+    if (outcome.kind === "semaphore") {
+      const respond = (current: View): void =>
+        exchange.respond(
+          outcome.created ? 201 : 200,
+          semaphoreView(outcome.semaphore, current, exchange.budget()),
+        );
+      // A higher capacity may grant permits to a waiter that has disconnected.
+      exchange.onWithheld(() => respond(exchange.latestView()));
+      respond(view);
+    } else if (outcome.kind === "semaphore-deleted")
       exchange.respond(200, { semaphore: outcome.name, state: "deleted", revision });
     else exchange.problem(problemForOutcome(outcome, view));
   });

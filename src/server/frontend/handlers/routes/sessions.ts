@@ -189,12 +189,7 @@ export function getSession(exchange: Exchange<"get-session">): void {
       const ended = unseenEnds.length === 0 ? undefined : { ended: endedHolds(unseenEnds) };
       const id = session.id === ownId ? { sessionId: requestedId, ...ended } : undefined;
       const shown = sessionView(session, view, view.revision);
-      const body = { ...id, ...shown, ...sessionClaims(session, view, exchange.budget()) };
-      const holds = [...session.claims.some(body.claims.length)].filter(({ state }) => state === "held");
-      exchange.respondWithHolds(
-        body,
-        holds.map((claim) => ({ claimId: claim.id })),
-      );
+      exchange.respond(200, { ...id, ...shown, ...sessionClaims(session, view, exchange.budget()) });
     },
     (view) => {
       const session = find(view.state);
