@@ -63,13 +63,10 @@ import { serveHealth, serveMetrics, serveOpenApi } from "./probes.ts";
 
 const targetKey = Symbol("target");
 const authorizationKey = Symbol("authorization");
-/** True if this node was the serving leader when it authorized the request, before it read the body. */
-const wasServingKey = Symbol("wasServing");
 
 type Message = IncomingMessage & {
   [targetKey]?: RequestTarget;
   [authorizationKey]?: Authorization;
-  [wasServingKey]?: boolean;
 };
 
 const anonymous: Authorization = { caller: { grants: [] }, problem: undefined, needsConfirmedRead: false };
@@ -120,7 +117,6 @@ export function createApp(context: HttpContext, proxy?: LeaderProxy): FastifyIns
       handle() {
         const authorization = checkRequest(context, message, target, requestClass);
         message[authorizationKey] = authorization;
-        message[wasServingKey] = options.node()?.isServing === true;
         const problem = authorization.problem ?? reserveBody(context, requestClass, request, reply);
         if (problem === undefined) done();
         else sendProblem(context, problem, request, reply);
@@ -324,8 +320,8 @@ function serveNodeRoute(
       reply.raw.writeHead(status, Object.assign(length, headers)).end(text);
     },
   };
-  const hasTakenOver = !message[wasServingKey] && context.options.node()?.isServing === true;
-  const incoming = hasTakenOver ? withCurrentCaller(arrived) : arrived;
+  // The client decides how long its body takes, and the access tokens may have changed since the headers.
+  const incoming = routeOf(id).method === "GET" ? arrived : withCurrentCaller(arrived);
   const own = contextFor(context, socket);
   const reject = (problem: Problem): void => sendProblem(context, problem, request, reply);
   const problem = dispatch(

@@ -44,14 +44,14 @@ const translators: Readonly<Record<Operation["op"], (operation: Operation) => Op
   get: ({ claimId }) => ({ param: String(claimId), query: { pollMs: "0" } }),
 };
 
-export function batch(exchange: Exchange<"batch">, dispatch: Dispatch): void {
+export function batch(exchange: Exchange<"batch">, dispatch: Dispatch, { identify }: HandlerRequest): void {
   const { operations } = exchange.request.body;
   if (operations.length > batchMax) {
     const detail = `A batch may contain at most ${batchMax} operations, but this one has ${operations.length}.`;
     throw new ProblemError({ code: "too-large", detail });
   }
   if (exchange.settings() !== undefined)
-    new RunningBatch(exchange, dispatch).start(operations as Operation[]);
+    new RunningBatch(exchange, dispatch, identify).start(operations as Operation[]);
 }
 
 /**
@@ -68,6 +68,7 @@ const tooLong: Problem = {
 class RunningBatch {
   readonly #exchange: Exchange;
   readonly #dispatch: Dispatch;
+  readonly #identify: HandlerRequest["identify"];
   /** Operations that are still pending. */
   readonly #inFlight = new ClientConnection(() => this.#exchange.connection.unread);
   readonly #order: RequestOrder = new LinkedList();
@@ -92,10 +93,11 @@ class RunningBatch {
    */
   #isRedirected = true;
 
-  constructor(exchange: Exchange, dispatch: Dispatch) {
+  constructor(exchange: Exchange, dispatch: Dispatch, identify: HandlerRequest["identify"]) {
     this.#exchange = exchange;
     this.#budget = exchange.budget();
     this.#dispatch = dispatch;
+    this.#identify = identify;
   }
 
   start(operations: readonly Operation[]): void {
@@ -162,10 +164,12 @@ class RunningBatch {
   ): Problem | undefined {
     const { request, target } = this.#exchange;
     const match: HandlerRequest["match"] = { kind: "route", id: batchRoutes[op], param };
-    const identified = { caller: request.caller };
+    // The access tokens may have changed while the operation was queued.
+    const authorization = authorize(this.#identify(), match);
     return this.#dispatch(this.#exchange.context, {
       request: {
         ...request,
+        caller: authorization.caller,
         query,
         body,
         validateRequest: () => undefined,
@@ -185,8 +189,8 @@ class RunningBatch {
       },
       match,
       target,
-      authorization: authorize(identified, match),
-      identify: () => identified,
+      authorization,
+      identify: this.#identify,
       connection: this.#inFlight,
       respond: (status, _headers, text) => {
         const body = String(text);
