@@ -1,33 +1,45 @@
 /**
- * The committed entries that are not applied yet. A restarted node has only the headers of its log in memory, so
- * it first replays the stored entries, one bounded read at a time.
+ * The committed entries that are not applied yet. They are applied in time slices, because one entry can cost a
+ * thousand times as much as another, and a long turn starves ticks and messages. The clock decides only when an
+ * entry is applied, never its outcome.
+ *
+ * A restarted node has only the headers of its log in memory, so it first replays the stored entries, one
+ * bounded read at a time.
  */
 import { isRoutineCommand } from "../../core/codec/command.ts";
 import type { Raft } from "../../core/raft/raft.ts";
 import type { Entry, LogIndex } from "../../core/raft/types.ts";
 import type { LogCache } from "./log-cache.ts";
 
-/** Applying this many entries takes a few milliseconds. More would delay ticks and messages. */
-const batchMax = 500;
-/** A replay runs before the code has been optimized, and a long pause then prolongs an election. */
-const replayBatchMax = 100;
+/** The length of a slice. It is short enough that no tick is skipped. */
+const sliceTicks = 0.5;
+/** A restart is often followed by an election, each step of which waits for a slice. */
+const replaySliceTicks = 0.05;
 const readBytesMax = 256 * 1024;
 
+export interface ApplyQueueOptions {
+  readonly raft: Raft;
+  readonly logCache: LogCache;
+  readonly tickMs: number;
+  readonly monotonicMs: () => number;
+  /** Applies an entry and responds to its requests. Returns false if the node has stopped. */
+  readonly apply: (entry: Entry) => boolean;
+  readonly requestTurn: () => void;
+}
+
 export class ApplyQueue {
-  readonly #raft: Raft;
-  readonly #logCache: LogCache;
-  readonly #requestTurn: () => void;
+  readonly #options: ApplyQueueOptions;
   /** Entries that were read from storage. They precede `#committed`, possibly with a gap. */
   #replayed: Entry[] = [];
   #committed: Entry[] = [];
   #isReading = false;
-  /** The last entry that is not a routine command. */
+  /** The last entry that must not be deferred: it is not a routine command, or a slice has left it over. */
   #urgentIndex: LogIndex = 0;
+  /** The time spent applying entries since `startSlice`. */
+  #spentMs = 0;
 
-  constructor(raft: Raft, logCache: LogCache, requestTurn: () => void) {
-    this.#raft = raft;
-    this.#logCache = logCache;
-    this.#requestTurn = requestTurn;
+  constructor(options: ApplyQueueOptions) {
+    this.#options = options;
   }
 
   add(committed: readonly Entry[]): void {
@@ -43,7 +55,7 @@ export class ApplyQueue {
     return (
       length > 0 &&
       length <= entriesMax &&
-      appliedIndex >= Math.max(this.#urgentIndex, this.#raft.evictedIndex)
+      appliedIndex >= Math.max(this.#urgentIndex, this.#options.raft.evictedIndex)
     );
   }
 
@@ -53,25 +65,51 @@ export class ApplyQueue {
     this.#committed = [];
   }
 
-  /** Returns the next entries after `appliedIndex`, and requests another turn when there may be more. */
-  takeBatch(appliedIndex: LogIndex): readonly Entry[] {
-    if (appliedIndex >= this.#raft.evictedIndex) {
-      if (this.#committed.length > batchMax) this.#requestTurn();
-      return this.#committed.splice(0, batchMax);
+  /**
+   * Call at the start of a requested turn, when the event loop has handled its other events. Ticks, requests and
+   * completed writes can all apply entries, and share the slice until the next call.
+   */
+  startSlice(): void {
+    this.#spentMs = 0;
+  }
+
+  /** Applies the entries after `appliedIndex` until the slice is used up, and requests a turn for the rest. */
+  applyAfter(appliedIndex: LogIndex): void {
+    const { raft, requestTurn } = this.#options;
+    if (appliedIndex >= raft.evictedIndex) {
+      this.#applyFrom(this.#committed, sliceTicks);
+      const last = this.#committed.at(-1);
+      if (last === undefined) return;
+      this.#urgentIndex = last.index;
+    } else if (this.#replayed.length === 0) return this.#maybeRead(appliedIndex + 1);
+    else this.#applyFrom(this.#replayed, replaySliceTicks);
+    requestTurn();
+  }
+
+  /** Applies and removes a prefix of `entries`. An entry is atomic, so the last one can overrun the slice. */
+  #applyFrom(entries: Entry[], ticks: number): void {
+    if (entries.length === 0) return;
+    const { tickMs, monotonicMs, apply } = this.#options;
+    const startMs = monotonicMs() - this.#spentMs;
+    let count = 0;
+    for (const entry of entries) {
+      if (this.#spentMs >= ticks * tickMs) break;
+      count++;
+      if (!apply(entry)) break;
+      this.#spentMs = monotonicMs() - startMs;
     }
-    if (this.#replayed.length === 0) this.#maybeRead(appliedIndex + 1);
-    else this.#requestTurn();
-    return this.#replayed.splice(0, replayBatchMax);
+    entries.splice(0, count);
   }
 
   #maybeRead(from: LogIndex): void {
-    const { commitIndex } = this.#raft.status();
+    const { raft, logCache, requestTurn } = this.#options;
+    const { commitIndex } = raft.status();
     if (this.#isReading || from > commitIndex) return;
     this.#isReading = true;
-    this.#logCache.entries(from, commitIndex, readBytesMax, (entries = []) => {
+    logCache.entries(from, commitIndex, readBytesMax, (entries = []) => {
       this.#isReading = false;
       this.#replayed = [...entries];
-      this.#requestTurn();
+      requestTurn();
     });
   }
 }

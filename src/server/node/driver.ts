@@ -154,7 +154,17 @@ class Driver implements NodeDriver {
       doAllReportMemory: () => this.#state.version >= forgetClaimsVersion,
       broadcast: (report) => this.#broadcast(report),
     });
-    this.#toApply = new ApplyQueue(this.#raft, this.#logCache, () => this.#requestTurn());
+    this.#toApply = new ApplyQueue({
+      raft: this.#raft,
+      logCache: this.#logCache,
+      tickMs: options.tickMs,
+      monotonicMs: () => this.#host.monotonicMs(),
+      apply: (entry) => {
+        this.#applyEntry(entry);
+        return !this.#isStopped;
+      },
+      requestTurn: () => this.#requestTurn(),
+    });
     this.changes.onAwaited = () => {
       if (this.#isApplyDeferred) this.#requestTurn();
     };
@@ -444,6 +454,7 @@ class Driver implements NodeDriver {
     this.#isTurnScheduled = true;
     this.#host.defer(() => {
       this.#isTurnScheduled = false;
+      this.#toApply.startSlice();
       this.#turn();
     });
   }
@@ -521,15 +532,10 @@ class Driver implements NodeDriver {
     this.#host.guard(() => this.#applyBatch());
   }
 
-  /**
-   * Applies a bounded batch of committed entries. After a restart, the whole log commits in one step.
-   * Applying all of it in one turn would starve ticks and messages.
-   */
+  /** Applies as many committed entries as fit in the current time slice. */
   #applyBatch(): void {
-    for (const entry of this.#toApply.takeBatch(this.#state.revision)) {
-      this.#applyEntry(entry);
-      if (this.#isStopped) return;
-    }
+    this.#toApply.applyAfter(this.#state.revision);
+    if (this.#isStopped) return;
     this.#lag.recordApplied(this.#state.revision);
     // A joining member has no configuration yet, and a snapshot must contain one.
     if (this.#raft.configurationAt(this.#state.revision).configuration === noMembers) return;

@@ -624,13 +624,13 @@ describe("a long log", () => {
     first.settle();
     const again = new DriverFixture({ entries: first.applied.map(({ entry }) => entry) });
     const appliedCounts: number[] = [];
-    again.eachTurn = () => appliedCounts.push(again.applied.length);
+    again.entryCostMs = 0.125;
+    again.beforeEachTurn = () => appliedCounts.push(again.applied.length);
     again.lead();
 
     expect(again.node.staleView().revision).toBeGreaterThan(5_000);
     const steps = appliedCounts.map((count, i) => count - (appliedCounts[i - 1] ?? 0));
-    // A completed write and a tick may each apply a chunk between two deferred turns.
-    expect(Math.max(...steps)).toBeLessThanOrEqual(1_500);
+    expect(Math.max(...steps)).toBe(tickMs / 2 / again.entryCostMs);
   });
 
   it("stops being applied once a snapshot beyond its last entry is installed, which frees the old state", async () => {
@@ -656,8 +656,9 @@ describe("a long log", () => {
     follower.node.message("n2@1", { kind: "append", ...common, ...previous, entries });
     follower.node.message("n2@1", { kind: "snapshot-offer", ...common, last });
 
-    // A tick and a completed write each apply a chunk. Deferred turns do not run until the last snapshot part
-    // has arrived.
+    // A tick and a completed write apply one slice. Deferred turns do not run until the last snapshot part has
+    // arrived.
+    follower.entryCostMs = 1;
     follower.node.tick();
     follower.finishWrite();
     const bytes = folder.whole(4_100) as Uint8Array;

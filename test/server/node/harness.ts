@@ -52,14 +52,16 @@ export class DriverFixture {
   /** Reads from storage that are in flight. */
   readonly reads: { readonly from: number; readonly to: number; readonly done: EntriesDone }[] = [];
   monotonicMs = 1_000_000;
+  /** How far the clock advances while one entry is applied. */
+  entryCostMs = 0;
   failure: Error | undefined;
   /** The log index at which the node's state diverged from that of the quorum. */
   divergedAt: number | undefined;
   isRemoved = false;
   logBytes = 0;
   isDiskSlow = false;
-  /** Called after each deferred turn. */
-  eachTurn: () => unknown = () => undefined;
+  /** Called before each deferred turn. */
+  beforeEachTurn: () => unknown = () => undefined;
   /** The peer status that the transport reports. */
   peers: readonly PeerStatus[] = [];
   /** The problems that the host reports. */
@@ -128,11 +130,13 @@ export class DriverFixture {
         peers: () => this.peers,
         problems: () => this.problems,
         trace: (event) => this.traced.push(event),
-        applied: (entry) =>
+        applied: (entry) => {
+          this.monotonicMs += this.entryCostMs;
           this.applied.push({
             entry,
             kind: entry.kind === "command" ? decodeCommand(entry.data).kind : entry.kind,
-          }),
+          });
+        },
         removed: () => {
           this.isRemoved = true;
         },
@@ -155,8 +159,8 @@ export class DriverFixture {
       const turns = this.#turns;
       this.#turns = [];
       for (const turn of turns) {
+        this.beforeEachTurn();
         turn();
-        this.eachTurn();
       }
       const isWriting = this.#write !== undefined && !this.isDiskSlow;
       if (isWriting) this.finishWrite();
