@@ -5,9 +5,10 @@
  *
  * The search visits only waiting claims, plus the holders and queues of the resources that those claims wait
  * for. It skips the owners' other holds, because they may be stored in packed form on some members only, and
- * visiting them could make the members diverge.
+ * visiting them could make the members diverge. It finds the holders and waiters that lead to other resources
+ * through an index (`wait-index.ts`), and reads whole queues only once it has reached the new claim's owner.
  */
-import { isWaitOf, ownerOf, servedBy, serves } from "./owners.ts";
+import { isWaitOf, ownerOf, ownersBlockedBy, servedBy, serves } from "./owners.ts";
 import {
   type Blocker,
   type Claim,
@@ -19,6 +20,8 @@ import {
   ownDeadline,
 } from "./records.ts";
 import { blockerOf, claimedPartOf, isExclusive, isJoined } from "./resources.ts";
+import { indexedSearchVersion } from "./versions.ts";
+import { indexHoldsOf, linkedWaitersOf, nestedHoldsOf } from "./wait-index.ts";
 
 /** The search gives up after visiting this many claims. The claim then waits until its deadline as usual. */
 const visitsMax = 20_000;
@@ -100,12 +103,16 @@ class DeadlockSearch {
   /** If false, the search assumes that the new claim's owner releases all its holds. */
   #isOwnKept = true;
   #visitsLeft: number;
+  /** Earlier versions visit more claims, and so give up on some cycles that the index finds. */
+  readonly #isIndexed: boolean;
+  readonly #nestedHolds = new Map<LiveResource, Iterable<Claim>>();
 
   constructor(state: MachineState, claim: Claim, rival: Claim | undefined) {
     this.#state = state;
     this.#claim = claim;
     this.#rival = rival;
     this.#visitsLeft = claim.session.isOneHolder ? namedHolderVisitsMax : visitsMax;
+    this.#isIndexed = state.version >= indexedSearchVersion;
   }
 
   /**
@@ -113,6 +120,7 @@ class DeadlockSearch {
    * claim's owner holds none of them, in which case there is no cycle.
    */
   reach(): ReadonlySet<LiveResource> | undefined {
+    if (this.#isIndexed) for (const owner of ownersBlockedBy(this.#claim)) indexHoldsOf(owner);
     const reached = new Set(this.#claim.resources.map(({ resource }) => resource));
     /**
      * Waiters whose resources have already been added to `reached`. Needed because a multi-resource claim
@@ -134,12 +142,13 @@ class DeadlockSearch {
     };
     // `reached` grows during this loop.
     for (const resource of reached) {
-      for (const holder of resource.holders) {
+      for (const holder of this.#holdersOf(resource)) {
         if (--this.#visitsLeft < 0) return undefined;
         follow(holder);
       }
       if (resource.severalWaiters + resource.namedWaiters === 0) continue;
-      for (const waiting of resource.queue) {
+      const waiters = this.#isIndexed ? linkedWaitersOf(resource, this.#visitsLeft + 1) : resource.queue;
+      for (const waiting of waiters) {
         if (--this.#visitsLeft < 0) return undefined;
         addAllOf(waiting);
         // Follow a named holder's other waiting claims too. Once this claim is granted, it stays held for as
@@ -148,6 +157,22 @@ class DeadlockSearch {
       }
     }
     return known.has(this.#claim) ? reached : undefined;
+  }
+
+  /**
+   * Returns the holders that may be stuck, in grant order. A list that is cut short still exceeds the remaining
+   * visits, so the search gives up whichever holders it contains.
+   */
+  #holdersOf(resource: LiveResource): Iterable<Claim> {
+    if (!this.#isIndexed) return resource.holders;
+    const holders =
+      this.#nestedHolds.get(resource) ??
+      nestedHoldsOf(resource, this.#visitsLeft + 1, (hold) => {
+        const owner = ownerOf(hold);
+        return owner?.waits.size === 0 && !isWaitOf(this.#claim, hold) ? owner : undefined;
+      });
+    this.#nestedHolds.set(resource, holders);
+    return holders;
   }
 
   /** Returns the waiting claims that must be granted before the owner releases this claim. */
@@ -264,7 +289,7 @@ class DeadlockSearch {
       if (claimed.mode === "permits") permits += claimed.kept;
       isExclusive ||= claimed.mode === "exclusive";
     };
-    for (const holder of resource.holders) {
+    for (const holder of this.#holdersOf(resource)) {
       if (--this.#visitsLeft < 0) break;
       add(holder);
     }

@@ -26,6 +26,7 @@ import {
 import { claimedPartOf, isClear, isGrantable } from "./resources.ts";
 import { slotsOf } from "./slots.ts";
 import { allQueuesVersion } from "./versions.ts";
+import { isLinked } from "./wait-index.ts";
 
 /** Throws InvariantError if the state violates an invariant. Takes time linear in the size of the state. */
 export function checkLockState(state: MachineState): void {
@@ -241,6 +242,7 @@ function checkResource(state: MachineState, resource: LiveResource): void {
   assert(resource.severalWaiters === several, "wrong count of multi-resource waiters", { name });
   const named = [...queue].filter(({ session }) => session.isOneHolder).length;
   assert(resource.namedWaiters === named, "wrong count of named-holder waiters", { name });
+  checkWaitIndex(resource);
   for (const barrier of barriers)
     assert(state.barriers.get(barrier.fence) === barrier, "a barrier must be indexed by its fencing token", {
       name,
@@ -251,6 +253,23 @@ function checkResource(state: MachineState, resource: LiveResource): void {
   assert(isUsed || (resource.kind === "semaphore" && resource.isSet), "an idle resource must be deleted", {
     name,
   });
+}
+
+function checkWaitIndex(resource: LiveResource): void {
+  const { name, queue, holders, linkedWaiters, nestedHolds } = resource;
+  const linked = [...queue].filter(isLinked);
+  const isExact =
+    linked.length === (linkedWaiters?.size ?? 0) && linked.every((one) => linkedWaiters?.has(one));
+  assert(isExact, "the index must contain exactly the linked waiters", { name });
+  for (const hold of nestedHolds ?? [])
+    assert(holders.has(hold) && ownerOf(hold) !== undefined, "a nested hold must be an owner's hold", {
+      name,
+    });
+  if (resource.kind === "lock" && resource.mode === "exclusive") return;
+  for (const hold of holders) {
+    const isMissing = ownerOf(hold)?.isIndexed === true && nestedHolds?.has(hold) !== true;
+    assert(!isMissing, "an indexed owner's hold is missing from the nested holds", { name });
+  }
 }
 
 function checkLock(lock: LiveLock): void {
@@ -354,7 +373,8 @@ function checkOwners({ claims, owners, isOneHolder, ref }: Session): void {
       details,
     );
   }
-  for (const { waits, holds } of owners.values()) {
+  for (const { waits, holds, isIndexed } of owners.values()) {
+    assert(isIndexed || waits.size === 0, "the holds of a waiting owner must be indexed", { session: ref });
     entries -= waits.size + holds.size;
     assert(isOneHolder || waits.size <= 1, "an owner must have at most one waiting claim (Guarantees §3)", {
       session: ref,

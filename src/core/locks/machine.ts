@@ -45,7 +45,7 @@ import { allQueuesVersion, oneHolderVersion, trimmedNamesVersion } from "./versi
  * change must also keep the old behavior while `state.version` is lower
  * (docs/internals/decisions.md#7-versions-and-rolling-upgrades).
  */
-export const newestVersion = 13;
+export const newestVersion = 14;
 
 /**
  * The data was written by a newer release of Holdfast. It is not corrupt, and this build must not modify it.

@@ -16,6 +16,7 @@ import { assert } from "../../base/assert.ts";
 import type { AcquireCommand, ResourceRequest } from "./commands.ts";
 import type { Claim, Denial, MachineState, Owner, Session } from "./records.ts";
 import { holdsIn } from "./resources.ts";
+import { indexHold, indexHoldsOf } from "./wait-index.ts";
 
 /**
  * Index key for the named holder as a whole. It cannot collide with another key, because a claim's `owner` is
@@ -44,6 +45,11 @@ function keyOf(
 function keysOfWait({ session, terms: { owner } }: Claim): readonly string[] {
   const own = owner === undefined ? [] : [owner];
   return session.isOneHolder ? [...own, namedHolderKey] : own;
+}
+
+/** Returns the known owners that are blocked while this claim waits. The claim need not be queued yet. */
+export function ownersBlockedBy(waiting: Claim): readonly Owner[] {
+  return keysOfWait(waiting).flatMap((key) => waiting.session.owners.get(key) ?? []);
 }
 
 /**
@@ -88,15 +94,21 @@ export function indexOwner(claim: Claim): void {
   const { session, state, terms, requested } = claim;
   if (state === "held") {
     const key = keyOf(session, terms.owner, requested);
-    if (key !== undefined) ensureOwner(session, key).holds.add(claim);
+    if (key === undefined) return;
+    const owner = ensureOwner(session, key);
+    owner.holds.add(claim);
+    if (owner.isIndexed) indexHold(claim);
     return;
   }
   for (const key of keysOfWait(claim)) {
-    const { waits } = ensureOwner(session, key);
+    const owner = ensureOwner(session, key);
+    const { waits } = owner;
     assert(session.isOneHolder || waits.size === 0, "an owner must have at most one waiting claim", {
       claim: claim.id,
     });
     waits.add(claim);
+    // A claim without a wait deadline is granted or rejected by the entry that creates it.
+    if (claim.waitDeadline !== undefined) indexHoldsOf(owner);
   }
 }
 
@@ -109,12 +121,12 @@ export function unindexOwner(claim: Claim): void {
 }
 
 function ensureOwner({ owners }: Session, key: string): Owner {
-  const owner: Owner = owners.get(key) ?? { waits: new Set(), holds: new Set() };
+  const owner: Owner = owners.get(key) ?? { waits: new Set(), holds: new Set(), isIndexed: false };
   owners.set(key, owner);
   return owner;
 }
 
-function remove({ owners }: Session, key: string, kind: keyof Owner, claim: Claim): void {
+function remove({ owners }: Session, key: string, kind: "waits" | "holds", claim: Claim): void {
   const owner = owners.get(key);
   if (owner === undefined) return;
   owner[kind].delete(claim);

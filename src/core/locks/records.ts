@@ -111,6 +111,8 @@ export interface SessionEnd {
 export interface Owner {
   readonly waits: Set<Claim>;
   readonly holds: Set<Claim>;
+  /** True if all its holds are in the `nestedHolds` of their resources. Always true while it waits. */
+  isIndexed: boolean;
 }
 
 export interface Claim {
@@ -320,6 +322,10 @@ interface ResourceState {
    * other resources at the same time.
    */
   namedWaiters: number;
+  /** The waiters that either of the two counts includes, in no particular order (`wait-index.ts`). */
+  linkedWaiters: OrderedSet<Claim> | undefined;
+  /** Includes all shared holds and permits whose owners wait, in no particular order (`wait-index.ts`). */
+  nestedHolds: OrderedSet<Claim> | undefined;
   /** Holders by session, in grant order. Built lazily by `holdsIn`. */
   holdersOf: Map<Session, OrderedSet<Claim>> | undefined;
   /** Barriers left by ended holds, in the order in which the holds ended. */

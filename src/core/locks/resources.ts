@@ -20,6 +20,7 @@ import {
   queueOrderOf,
   type Session,
 } from "./records.ts";
+import { indexWaiter } from "./wait-index.ts";
 
 /** Maximum number of blocking claims listed in a rejection. */
 const blockersMax = 8;
@@ -34,6 +35,8 @@ export function createSemaphore(state: MachineState, name: string, capacity: num
     queue: new OrderedSet(),
     severalWaiters: 0,
     namedWaiters: 0,
+    linkedWaiters: undefined,
+    nestedHolds: undefined,
     holdersOf: undefined,
     barriers: noBarriers,
     revision: state.revision,
@@ -63,6 +66,8 @@ export function lockRecord(name: string, { revision, exclusiveMark, sharedMark }
     queue: new OrderedSet(),
     severalWaiters: 0,
     namedWaiters: 0,
+    linkedWaiters: undefined,
+    nestedHolds: undefined,
     holdersOf: undefined,
     barriers: noBarriers,
     revision,
@@ -126,6 +131,7 @@ export function joinQueue(claim: Claim, claimed: ClaimedResource, before?: Claim
   claimed.resource.queue.add(claim, before);
   if (claim.resources.length > 1) claimed.resource.severalWaiters++;
   if (claim.session.isOneHolder) claimed.resource.namedWaiters++;
+  indexWaiter(claim, claimed.resource);
   if (claimed.mode === "permits") return;
   if (claimed.resource.firstUnpassed === before) claimed.resource.firstUnpassed = claim;
   if (claimed.mode === "shared") return;
@@ -137,6 +143,7 @@ export function joinQueue(claim: Claim, claimed: ClaimedResource, before?: Claim
 export function leaveQueue(claim: Claim, claimed: ClaimedResource): boolean {
   if (claim.resources.length > 1) claimed.resource.severalWaiters--;
   if (claim.session.isOneHolder) claimed.resource.namedWaiters--;
+  claimed.resource.linkedWaiters?.remove(claim);
   if (claimed.mode !== "permits") advanceFirstUnpassed(claimed.resource, claim);
   if (claimed.mode === "exclusive") {
     claimed.resource.exclusiveWaiters--;
@@ -162,6 +169,7 @@ export function joinHolders(claim: Claim, claimed: ClaimedResource): void {
 export function leaveHolders(claim: Claim, claimed: ClaimedResource): boolean {
   const { holders, holdersOf } = claimed.resource;
   const removed = holders.remove(claim);
+  claimed.resource.nestedHolds?.remove(claim);
   const sessionHolds = holdersOf?.get(claim.session);
   sessionHolds?.remove(claim);
   if (sessionHolds?.size === 0) holdersOf?.delete(claim.session);

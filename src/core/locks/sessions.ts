@@ -29,6 +29,7 @@ import {
 } from "./records.ts";
 import { grantedTtlMs } from "./settings.ts";
 import { oneHolderVersion } from "./versions.ts";
+import { indexWaiter } from "./wait-index.ts";
 
 /** Maximum number of expired tombstones that one entry removes. */
 const pruneBatchMax = 8;
@@ -141,7 +142,11 @@ export function migrateNamedHolders(state: MachineState): void {
     session.owners.clear();
     for (const claim of session.claims.busy()) {
       indexOwner(claim);
-      if (claim.state === "waiting") for (const { resource } of claim.resources) resource.namedWaiters++;
+      if (claim.state !== "waiting") continue;
+      for (const { resource } of claim.resources) {
+        resource.namedWaiters++;
+        indexWaiter(claim, resource);
+      }
     }
   }
 }

@@ -91,3 +91,6 @@ export const attemptsVersion = 12;
 
 /** First version in which the hand-back after a revoke or kill lasts one lock-delay beyond the lease. */
 export const delayedHandBackVersion = 13;
+
+/** First version in which the deadlock search spends no steps on holders and waiters that lead nowhere. */
+export const indexedSearchVersion = 14;

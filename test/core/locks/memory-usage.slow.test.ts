@@ -35,6 +35,14 @@ it.each<[string, (b: TestMachine, i: number) => unknown]>([
   ["holds with a maximum hold time", (b) => acquire(b, { maxHoldMs: 60_000, owner: unique() })],
   ["permits", (b) => acquire(b, { semaphore: unique(), capacity: 2 })],
   ["waiters", (b, i) => acquire(b, { lock: `l${i >> 1}`, waitMs: 60_000, owner: unique() })],
+  [
+    "shared holds whose owners wait",
+    (b, i) => {
+      const owner = unique();
+      acquire(b, { mode: "shared", owner });
+      acquire(b, { lock: `l${i >> 4}`, waitMs: 60_000, owner });
+    },
+  ],
   ["barriers", (b) => b.release("s", acquire(b, { minHoldMs: 1_000 }))],
   ["remembered claims", (b) => b.release("s", acquire(b, { owner: unique() }))],
   ["remembered claims with equal terms", (b) => b.release("s", acquire(b))],

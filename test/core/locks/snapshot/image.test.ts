@@ -51,8 +51,8 @@ function formatOutcome(outcome: unknown): string {
   const seen = new Set<unknown>();
   return JSON.stringify(outcome, (key, value: unknown) => {
     if (key === "session" || key === "resources" || key === "holders" || key === "queue") return undefined;
-    // Caches that are derived lazily from the barriers and holders.
-    if (key === "byEnd" || key === "freeSlots" || key === "holdersOf") return undefined;
+    // Caches that are derived lazily from the barriers, holders and waiters.
+    if (["byEnd", "freeSlots", "holdersOf", "linkedWaiters", "nestedHolds"].includes(key)) return undefined;
     if (typeof value !== "object" || value === null || Array.isArray(value)) return value;
     if (seen.size === seen.add(value).size) return "again";
     return Object.fromEntries(Object.entries(value).sort(([a], [b]) => (a < b ? -1 : 1)));
