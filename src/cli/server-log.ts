@@ -28,13 +28,24 @@ const backlogCharactersMax = 4 * 1024 * 1024;
  * fails must exit at once, with its last lines written. The other members treat a blocked node as paused.
  */
 export function createStderrLog(format: OutputFormat, node: string): Logger {
-  const write = withBacklogLimit(
-    (line) => void process.stderr.write(line),
+  /** A failed write can leave part of a line in the pipe, where the next reader finds it. */
+  let mayBeTorn = false;
+  const write = (line: string, onLost: () => void): void => {
+    const text = mayBeTorn ? `\n${line}` : line;
+    mayBeTorn = false;
+    process.stderr.write(text, (error) => {
+      if (!error) return;
+      mayBeTorn = true;
+      onLost();
+    });
+  };
+  const limited = withBacklogLimit(
+    write,
     () => process.stderr.writableLength > backlogCharactersMax,
-    (leftOut) => log("warn", "log-dropped", { leftOut }),
+    (leftOut, onLost) =>
+      createServerLog(format, node, (line) => write(line, onLost))("warn", "log-dropped", { leftOut }),
   );
-  const log = createServerLog(format, node, write);
-  return log;
+  return createServerLog(format, node, limited);
 }
 
 export function createServerLog(format: OutputFormat, node: string, write: (line: string) => void): Logger {

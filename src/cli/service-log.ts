@@ -16,21 +16,34 @@ export async function withQueuedStderr<T>(serve: () => Promise<T>): Promise<T> {
   }
 }
 
-/** Drops all lines from when stderr's buffer is full until it has drained, and then reports their number. */
+/**
+ * Drops all lines from when stderr's buffer is full until it is empty, and then reports their number. `write` and
+ * `report` may call `onLost` if their write fails. The lost lines are then reported before the next one.
+ */
 export function withBacklogLimit(
-  write: (line: string) => void,
+  write: (line: string, onLost: () => void) => void,
   isFull: () => boolean,
-  report: (dropped: number) => void,
+  report: (dropped: number, onLost: () => void) => void,
 ): (line: string) => void {
   let dropped = 0;
+  let isDropping = false;
+  const dropOne = (): void => void dropped++;
   const resume = (): void => {
+    process.stderr.off("drain", resume);
     const count = dropped;
     dropped = 0;
-    report(count);
+    isDropping = false;
+    report(count, () => (dropped += count));
   };
   return (line) => {
-    if (dropped === 0 && !isFull()) write(line);
-    else if (dropped++ === 0) process.stderr.once("drain", resume);
+    // If the reader exits, the buffer is discarded without a `drain` event. A named pipe can get a new reader.
+    if (dropped > 0 && (!isDropping || process.stderr.writableLength === 0)) resume();
+    if (!isDropping && isFull()) {
+      isDropping = true;
+      process.stderr.on("drain", resume);
+    }
+    if (isDropping) dropOne();
+    else write(line, dropOne);
   };
 }
 

@@ -28,15 +28,20 @@ describe.runIf(isLinux)("a node", () => {
       await response.text();
       return response.status === 422;
     };
-    return { cluster, node, log, audit };
+    /** Overflows the node's buffer. Returns the number of `audit` lines that it has caused. */
+    const overflow = async () => {
+      let lines = 0;
+      while (lines < 3_200)
+        lines += (await Promise.all(Array.from({ length: 16 }, audit))).filter(Boolean).length;
+      return lines;
+    };
+    return { cluster, node, log, audit, overflow };
   }
 
   it("keeps serving behind a full pipe, and drops and counts the lines beyond its buffer", async () => {
-    const { cluster, node, log, audit } = await startLeader("pipe", 1);
-    let lines = 0;
+    const { cluster, node, log, overflow } = await startLeader("pipe", 1);
 
-    while (lines < 3_200)
-      lines += (await Promise.all(Array.from({ length: 16 }, audit))).filter(Boolean).length;
+    const lines = await overflow();
     expect(await holdfast(["run", "a", "--", "true"], cluster.urls)).toMatchObject({ code: 0 });
     log.unblock();
 
@@ -46,6 +51,26 @@ describe.runIf(isLinux)("a node", () => {
     expect(written + Number(/log-dropped leftOut=(\d+)/.exec(log.text())?.[1])).toBeGreaterThanOrEqual(lines);
     await node.stop();
     await until(() => log.text().includes(" stopped"));
+  });
+
+  it("resumes logging when a new reader replaces a stalled one, and counts the lines that neither received", async () => {
+    const { log, audit, overflow } = await startLeader("pipe", 1);
+    let lost = await overflow();
+    await log.killReader();
+    for (let i = 0; i < 3; i++) lost += Number(await audit());
+    let lines = lost;
+
+    log.restartReader();
+
+    await until(async () => {
+      lines += Number(await audit());
+      return log.text().includes(" audit ");
+    });
+    const reports = log.text().matchAll(/ log-dropped leftOut=(\d+)$/gm);
+    const reported = [...reports].reduce((sum, [, count]) => sum + Number(count), 0);
+    expect(reported).toBeGreaterThanOrEqual(lost);
+    // A few other events may have been dropped too.
+    expect(reported).toBeLessThan(lines + 50);
   });
 
   it("yields its leadership on a stopped terminal, and rejoins afterward", async () => {

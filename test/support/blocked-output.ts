@@ -18,10 +18,16 @@ export interface BlockableOutput {
   /** Resolves once no further byte can be written. */
   block(): Promise<void>;
   unblock(): void;
+  /** Kills the reader of a pipe, and resolves once it has exited. */
+  killReader(): Promise<unknown>;
+  /** Opens a pipe with a new reader, whose output `text` then returns. */
+  restartReader(): void;
 }
 
 export async function createBlockableOutput(kind: OutputKind): Promise<BlockableOutput> {
-  const { path, reader } = kind === "terminal" ? await openTerminal() : openPipe();
+  const device = kind === "terminal" ? await openTerminal() : openPipe();
+  const { path } = device;
+  let { reader } = device;
   const fd = openSync(path, constants.O_WRONLY | constants.O_NOCTTY);
   const probe = openSync(path, constants.O_WRONLY | constants.O_NOCTTY | constants.O_NONBLOCK);
   onTestFinished(() => {
@@ -31,7 +37,7 @@ export async function createBlockableOutput(kind: OutputKind): Promise<Blockable
   return {
     path,
     fd,
-    text: reader.stdout,
+    text: () => reader.stdout(),
     async block() {
       if (kind === "terminal") reader.child.stdin?.write(ctrlS);
       else reader.child.kill("SIGSTOP");
@@ -40,6 +46,13 @@ export async function createBlockableOutput(kind: OutputKind): Promise<Blockable
     },
     unblock: () =>
       void (kind === "terminal" ? reader.child.stdin?.write(ctrlQ) : reader.child.kill("SIGCONT")),
+    killReader() {
+      reader.child.kill("SIGKILL");
+      return reader.ended;
+    },
+    restartReader() {
+      reader = startFile("cat", [path]);
+    },
   };
 }
 
