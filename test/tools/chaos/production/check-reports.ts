@@ -2,6 +2,7 @@
 import type { HistoryStatsView, HistoryView, JobsView } from "../../../../src/api/types.ts";
 import { overdueMsMax } from "../../../../src/clients/typescript/routing/try.ts";
 import { type Hold, isOfCrowd, type Ledger, type Task } from "./ledger.ts";
+import { countWronglyOmitted, mayBeShort } from "./omissions.ts";
 
 /** The share of holds that reported gaps may hide. */
 const gapShareMax = 0.1;
@@ -37,17 +38,16 @@ export function compareHistory(ledger: Ledger, pages: readonly HistoryView[]): r
 
   const gaps = pages.flatMap((page) => page.gaps);
   const unexplained = missing.filter(({ task }) => !isInGap(task, gaps));
-  const rotations = gaps.filter(({ reason }) => reason.startsWith("rotated"));
-  const retainedFromMs = (holds.at(-1)?.begin.ms ?? 0) - retainedMs;
-  const rotated = missing.filter(({ task, begin }) => begin.ms < retainedFromMs && isInGap(task, rotations));
-  const [hidden, retained] = [
-    missing.length - unexplained.length - rotated.length,
-    holds.length - rotated.length,
-  ];
-  if (hidden > gapShareMax * retained) violations.push(`gaps hide ${hidden} of ${retained} holds`);
-  const omitted = pages.reduce((sum, page) => sum + page.omitted, 0);
-  // Only short claims may be omitted.
-  const lacking = unexplained.filter(({ task }) => unexplained.length > omitted || task.workMs > 2_000);
+  const rotated = missing.filter(({ task, begin }) => mayBeRotated(task, begin.ms, ledger, gaps));
+  const hidden = missing.length - unexplained.length - rotated.length;
+  violations.push(...checkGapShare(hidden, holds.length - rotated.length));
+  const isCounted = unexplained.length <= pages.reduce((sum, page) => sum + page.omitted, 0);
+  const omitted = unexplained.filter(({ task }) => isCounted && mayBeShort(task));
+  const claimsOf = (task: Task): number =>
+    Math.max(1, grantsOf(task)) + Number(mayHaveUnseenGrant(task, ledger));
+  const excess = countWronglyOmitted(ledger, omitted, claimsOf);
+  if (excess > 0) violations.push(`${excess} of ${omitted.length} omitted holds were within the rate limit`);
+  const lacking = unexplained.filter(({ task }) => !isCounted || !mayBeShort(task));
   return [
     ...violations,
     ...lacking.map(({ task, begin }) => `${ledger.describe(task, begin)} has no record`),
@@ -57,34 +57,60 @@ export function compareHistory(ledger: Ledger, pages: readonly HistoryView[]): r
 /** The totals are exact, but a call that an event disturbed may have had a grant that it never saw. */
 export function compareStatistics(ledger: Ledger, { items, gaps }: HistoryStatsView): readonly string[] {
   const all = [...ledger.tasks.values()].filter((task) => !isOfCrowd(task));
-  return [...new Set(all.map(({ name }) => name))].flatMap((name) => {
-    const holds = { min: 0, max: 0 };
-    const failures = { min: 0, max: 0 };
-    for (const task of all.filter((one) => one.name === name)) {
-      const isSkip = task.form === "once" && task.result?.code === "ok";
-      const grants = Math.max(task.holds.length, Number(isSkip));
-      const unseen = Number(mayHaveUnseenGrant(task, ledger));
-      const outcomes = task.holds.map((hold) => outcomeOf(hold, ledger));
-      holds.max += grants + unseen;
-      failures.max += Number(task.result?.code !== "ok");
-      if (isInGap(task, gaps)) continue;
-      holds.min += grants;
-      failures.min += outcomes.filter((outcome) => outcome === "failed").length;
-    }
+  const violations: string[] = [];
+  let [hidden, retained] = [0, 0];
+  for (const name of new Set(all.map((task) => task.name))) {
+    const tasks = all.filter((task) => task.name === name);
+    const { holds, failures } = expectedTotals(tasks, ledger, gaps);
     const row = items.find((item) => item.name === name);
-    return (
-      [
-        ["holds", holds],
-        ["failures", failures],
-        ["live", { min: 0, max: 0 }],
-      ] as const
-    ).flatMap(([field, { min, max }]) => {
+    const counted = row?.holds ?? 0;
+    // A gap can hide a failure only together with its hold.
+    failures.min = Math.max(failures.min, failures.seen - Math.max(0, holds.max - counted));
+    for (const [field, { min, max }] of [
+      ["holds", holds],
+      ["failures", failures],
+      ["live", { min: 0, max: 0 }],
+    ] as const) {
       const count = row?.[field] ?? 0;
-      return min <= count && count <= max
-        ? []
-        : `${name} has ${count} ${field}, but the ledger ${min} to ${max}`;
-    });
-  });
+      if (count < min || count > max)
+        violations.push(`${name} has ${count} ${field}, but the ledger ${min} to ${max}`);
+    }
+    hidden += Math.max(0, holds.retained - Math.max(counted, holds.min));
+    retained += holds.retained;
+  }
+  return [...violations, ...checkGapShare(hidden, retained)];
+}
+
+/** `min` leaves out all calls in gaps, and `retained` only those that may have been rotated. */
+function expectedTotals(tasks: readonly Task[], ledger: Ledger, gaps: HistoryView["gaps"]) {
+  const holds = { min: 0, max: 0, retained: 0 };
+  const failures = { min: 0, max: 0, seen: 0 };
+  for (const task of tasks) {
+    const grants = grantsOf(task);
+    const failed = task.holds.filter((hold) => outcomeOf(hold, ledger) === "failed").length;
+    holds.max += grants + Number(mayHaveUnseenGrant(task, ledger));
+    failures.max += Number(task.result?.code !== "ok");
+    failures.seen += failed;
+    if (!mayBeRotated(task, task.sent.ms, ledger, gaps)) holds.retained += grants;
+    if (isInGap(task, gaps)) continue;
+    holds.min += grants;
+    failures.min += failed;
+  }
+  return { holds, failures };
+}
+
+/** A job that is skipped has had a grant too. */
+function grantsOf({ form, result, holds }: Task): number {
+  return Math.max(holds.length, Number(form === "once" && result?.code === "ok"));
+}
+
+function checkGapShare(hidden: number, retained: number): readonly string[] {
+  return hidden > gapShareMax * retained ? [`gaps hide ${hidden} of ${retained} holds`] : [];
+}
+
+function mayBeRotated(task: Task, atMs: number, { holds }: Ledger, gaps: HistoryView["gaps"]): boolean {
+  const rotations = gaps.filter(({ reason }) => reason.startsWith("rotated"));
+  return atMs < (holds.at(-1)?.begin.ms ?? 0) - retainedMs && isInGap(task, rotations);
 }
 
 /** Compares each job's most recent runs, back to the last call with an uncertain outcome. */

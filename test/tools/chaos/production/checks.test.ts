@@ -116,6 +116,76 @@ describe("the comparisons with the ledger", () => {
     expect(compare([first, record(2, "succeeded")])).toContain("ended as failed");
   });
 
+  /** Returns a ledger of `count` finished holds, at a fixed interval from the start of a minute. */
+  function busyLedger(count: number, everyMs: number, event?: string): Ledger {
+    const busy = new Ledger();
+    const add = (ms: number, line: object) => busy.add(JSON.stringify({ ...line, ms: 605_000 + ms }));
+    add(0, { kind: "started", id: "1", replica: "1", token: "app" });
+    if (event !== undefined) {
+      add(0, { kind: "event", id: 0, name: event, impact: "timeouts" });
+      add(0, { kind: "event-ended", id: 0 });
+    }
+    for (let id = 0; id < count; id++) {
+      add(id * everyMs, {
+        kind: "task",
+        id,
+        instance: "1",
+        spec: { form: "exclusive", name: "a", workMs: 1 },
+      });
+      for (const line of [`begin ${id}`, "end finished", "result ok"]) busy.add(`${id} ${line}`);
+    }
+    return busy;
+  }
+
+  it.each([
+    ["all of a quiet minute", 100, 10, undefined, 100, false],
+    ["one of 600 in a minute", 600, 10, undefined, 1, false],
+    ["the 50 beyond 600 in a minute", 650, 10, undefined, 50, true],
+    ["51 of 650 in a minute", 650, 10, undefined, 51, false],
+    ["one of 650 in two minutes", 650, 150, undefined, 1, false],
+    ["all of the minute of a flood", 100, 10, "flood", 100, true],
+    ["all of the minute of another event", 100, 10, "member-down", 100, false],
+    ["one of the minute after a flood", 100, 1_000, "flood", 1, false],
+  ])("judge the omission of %s", (_, count, everyMs, event, omitted, isAllowed) => {
+    const items = Array.from({ length: count - omitted }, (_item, fence) => ({
+      fence,
+      token: "app",
+      resources: [{ lock: "a" }],
+    }));
+
+    const violations = compareHistory(busyLedger(count, everyMs, event), [
+      { items, gaps: [], omitted },
+    ] as never);
+
+    expect(violations).toHaveLength(isAllowed ? 0 : 1);
+  });
+
+  it.each([
+    ["snapshot", 90, true],
+    ["snapshot", 89, false],
+    ["snapshot", 0, false],
+    // The newest 16 holds are too recent to have been rotated.
+    ["rotated", 15, true],
+    ["rotated", 14, false],
+  ])("judge statistics in which a %s gap leaves %i of 100 holds", (reason, holds, isAllowed) => {
+    const items = holds === 0 ? [] : [{ name: "a", holds }];
+    const gaps = [{ to: "2030-01-01", reason }];
+
+    expect(compareStatistics(busyLedger(100, 60_000), { items, gaps } as never)).toHaveLength(
+      isAllowed ? 0 : 1,
+    );
+  });
+
+  it("find a failure that is missing although a gap hides no hold", () => {
+    const compare = (failures: number) =>
+      compareStatistics(ledger, {
+        items: [{ name: "a", holds: 2, failures }],
+        gaps: [{ to: "2030-01-01", reason: "snapshot" }],
+      } as never);
+
+    expect([compare(1).length, compare(0).length]).toEqual([0, 1]);
+  });
+
   it("find totals that are off by one", () => {
     const compare = (row: object) =>
       compareStatistics(ledger, { items: [{ name: "a", holds: 2, failures: 1, ...row }], gaps: [] } as never);
