@@ -244,6 +244,23 @@ describe("a run under another process's hold", () => {
     expect(inner.command.span.endMs - outer.command.span.endMs).toBeLessThanOrEqual(1_300);
   });
 
+  it("exits with 90 if that hold is released just before its command ends", async () => {
+    const outer = await startRun(world, "run a");
+    const inner = outer.command.detach("run a");
+    // This claim keeps the session open.
+    outer.command.detach("run b");
+    await world.waitFor(() => inner.commands.length > 0);
+    await world.advance(200);
+
+    outer.command.exit();
+    await world.until(outer.ended);
+    inner.command.exit();
+
+    expect(await world.until(inner.ended)).toBe(90);
+    // Only the check after the command's end can have found the release.
+    expect(inner.command.signaledAtMs).toEqual({});
+  });
+
   it("notices within seconds that a named holder with a long TTL has lost its session", async () => {
     const run = await startRun(world, "run a --as pipeline --ttl 1h");
 

@@ -70,6 +70,18 @@ def test_acknowledges_an_ended_hold_only_after_its_release(node, client):
     until(lambda: 7 in seen())
 
 
+def test_leaves_a_named_holders_loss_for_its_next_step(node):
+    ended = {"claimId": "of-another-process", "reason": "max-hold", "revision": 7, "names": ["b"]}
+    requests = record(node, lambda _: {"revision": 7, "ended": [ended]})
+
+    def seen():
+        return [body["seen"] for *_, body in requests if "seen" in body]
+
+    with Holdfast(node.url, as_="deploy") as client, client.lock("a"):
+        until(lambda: len(seen()) > 3)
+        assert set(seen()) == {0}
+
+
 @pytest.mark.parametrize("status", [401, 429, 500])
 def test_retries_a_rejected_release(node, client, status):
     hold, responses = client.lock("a").acquire(), [{}, {"status": status, "code": "internal"}]

@@ -276,6 +276,20 @@ describe("another cluster", () => {
     expect(sent.filter((url) => url.includes("keepalive"))).toHaveLength(1);
     expect(replaced).toHaveBeenCalledOnce();
   });
+
+  it.each([
+    ["body", { body: { sessionId: "s" } }],
+    ["header", { sessionId: "s" }],
+  ])("gets no retry of a request that names an old session only in its %s", async (_, session) => {
+    const { requests } = await clientOfClusterA([gateway]);
+    services[gateway] = node("leader", "b");
+
+    const response = await after(100, requests.request({ method: "POST", path: "/v1/claims", ...session }));
+
+    expect(response).toMatchObject({ status: 410, body: { code: "session-expired" } });
+    // The new cluster rejected this try for its cluster ID.
+    expect(sent).toEqual([`${gateway}/v1/claims`]);
+  });
 });
 
 describe("an endpoint's path", () => {

@@ -96,6 +96,22 @@ describe("the lease keeper", () => {
     expect((await second).phase).toBe("lost");
   });
 
+  test("sends only one of the renewals that have waited behind another", async () => {
+    const replies: ((reply: KeepAliveReply) => void)[] = [];
+    const { keeper } = keeperWith(() => new Promise((resolve) => replies.push(resolve)));
+    const renewals = [keeper.renew(), keeper.renew(), keeper.renew()];
+
+    const sentCounts: number[] = [];
+    for (const index of renewals.keys()) {
+      await new Promise(setImmediate);
+      sentCounts.push(replies.length);
+      replies[index]?.({ kind: "granted", grant });
+    }
+    await Promise.all(renewals);
+
+    expect(sentCounts).toEqual([1, 2, 3]);
+  });
+
   test.each(["succeeds", "is aborted"])("resumes its renewals when a slow extra one %s", async (ending) => {
     const replies: ((reply: KeepAliveReply) => void)[] = [];
     const { keeper } = keeperWith(

@@ -12,6 +12,7 @@ import {
   type Lease,
   type LeaseGrant,
   type LeaseInput,
+  shiftLease,
   stepLease,
   wakeAtMs,
 } from "../../../../src/clients/typescript/session/lease.ts";
@@ -39,6 +40,20 @@ const responded = (nowMs: number, overrides: Partial<LeaseGrant> = {}): LeaseInp
   grant: grant(overrides),
 });
 const gone = (nowMs: number): LeaseInput => ({ kind: "gone", nowMs, detail: "Gone." });
+
+test("a lease that is moved to another clock equals one that began on that clock", () => {
+  const revokes = [{ claimId: "c", leftMs: 500, reason: "" }];
+  const ended = [{ claimId: "d", reason: "revoked", revision: 7 }] as const;
+  // Sets every field that holds a time.
+  const leaseFrom = (startMs: number) =>
+    after(newLease({ revokes, ended }, startMs, startMs + 5), sent(startMs + 300), {
+      kind: "checked",
+      nowMs: startMs + 400,
+      stalledMs: 50,
+    });
+
+  expect(shiftLease(leaseFrom(0), 7_000)).toEqual(leaseFrom(7_000));
+});
 
 describe("elapsed time", () => {
   test("advances by at least as much as either clock, and never goes backward", () => {

@@ -88,6 +88,16 @@ describe("a leader that is replaying its log", () => {
     expect(fixture.claimState("d")).toBeUndefined();
   });
 
+  it("frees the slot of each held request that has ended", () => {
+    const { send, statuses, finishReplay } = restart();
+    for (let i = 0; i < heldRequestsMax; i++) send("GET /v1/locks/a")();
+
+    send("GET /v1/locks/a");
+    finishReplay();
+
+    expect(statuses).toEqual([200]);
+  });
+
   it("redirects the held requests if it is deposed", () => {
     const { fixture, send, statuses } = restart();
     send("POST /v1/locks/b:acquire");

@@ -14,7 +14,7 @@ import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 import javax.net.ssl.SSLServerSocket;
 
-/** A server on loopback that responds with scripted bytes. It ignores request bodies. */
+/** A server on loopback that responds with scripted bytes. Its script does not see request bodies. */
 final class MockNode implements AutoCloseable {
   static final String HOLDERS = "{\"holders\":[{\"label\":\"a\",\"fence\":7}]}";
   static final String NODE = "Holdfast-Node: n1\r\n";
@@ -24,6 +24,7 @@ final class MockNode implements AutoCloseable {
   static final String HANDSHAKE = "<handshake>";
 
   final List<String> requests = new CopyOnWriteArrayList<>();
+  final List<String> bodies = new CopyOnWriteArrayList<>();
   final List<Socket> connections = new CopyOnWriteArrayList<>();
 
   private final ServerSocket server;
@@ -99,7 +100,7 @@ final class MockNode implements AutoCloseable {
     return null;
   }
 
-  private static String read(InputStream in) throws IOException {
+  private String read(InputStream in) throws IOException {
     StringBuilder head = new StringBuilder();
     for (int next = in.read(); next >= 0; next = in.read()) {
       if (next == 0x16) {
@@ -108,7 +109,7 @@ final class MockNode implements AutoCloseable {
         return HANDSHAKE;
       } else if (head.append((char) next).indexOf("\r\n\r\n") >= 0) {
         Matcher length = Pattern.compile("Content-Length: (\\d+)").matcher(head);
-        in.readNBytes(length.find() ? Integer.parseInt(length.group(1)) : 0);
+        bodies.add(new String(in.readNBytes(length.find() ? Integer.parseInt(length.group(1)) : 0), ISO_8859_1));
         return head.toString();
       }
     }

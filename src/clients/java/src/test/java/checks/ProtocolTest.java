@@ -48,6 +48,25 @@ public final class ProtocolTest {
   }
 
   @Test
+  public void acknowledgesAnEndedHoldOnlyAfterItIsClosed() throws Exception {
+    AtomicReference<String> renewal = new AtomicReference<>(GRANT);
+    try (MockNode node = new MockNode(request -> request.contains(":keepalive") ? renewal.get() : GRANT);
+        Holdfast client = Holdfast.builder().endpoints(node.url()).build()) {
+      Hold hold = client.acquire("a");
+      String ended = "'ended':[{'claimId':'s_1','reason':'revoked','revision':7}]";
+      renewal.set(json(200, "{'renewAfterMs':20,'leaseMs':60000,'revision':7," + ended + "}"));
+      hold.lost().toCompletableFuture().get();
+      int before = node.bodies.size();
+      until(() -> node.bodies.size() > before + 3);
+      expect(false, node.bodies.contains("{\"seen\":7}"));
+
+      expectThrows(LockLostException.class, hold::close);
+
+      until(() -> node.bodies.contains("{\"seen\":7}"));
+    }
+  }
+
+  @Test
   public void notifiesANamedHoldersJobOfTheLossOfItsGuard() throws Exception {
     AtomicReference<String> renewal = new AtomicReference<>(GRANT);
     try (MockNode node = new MockNode(request -> request.contains(":keepalive") ? renewal.get() : GRANT);
