@@ -71,6 +71,25 @@ func TestAloneCountsADeadlineFromTheRequest(t *testing.T) {
 	}
 }
 
+func TestAloneResendsASlowRequestForASessionOnce(t *testing.T) {
+	t.Parallel()
+	ids := make(chan any, 10)
+	client := scriptedClient(t, script{"/v1/sessions": func(client *Client, body object) object {
+		advanceClock(client, 400*time.Second)
+		if ids <- body["sessionId"]; len(ids) == 1 {
+			return object{"status": 410, "code": "session-expired"}
+		}
+		return object{"leaseMs": 600_000}
+	}})
+	check(t, mustLock(t, client, "a").Err())
+	if len(ids) != 3 {
+		t.Fatal("requests:", len(ids))
+	}
+	if ended, opened, resent := <-ids, <-ids, <-ids; opened == ended || resent != opened {
+		t.Error(ended, opened, resent)
+	}
+}
+
 func TestAloneAcknowledgesAnEndedHoldOnlyAfterItsUnlock(t *testing.T) {
 	t.Parallel()
 	var isAcknowledged atomic.Bool
@@ -78,7 +97,7 @@ func TestAloneAcknowledgesAnEndedHoldOnlyAfterItsUnlock(t *testing.T) {
 		isAcknowledged.CompareAndSwap(false, body["seen"] == 7.0)
 		return object{"revision": 9, "ended": []object{{"claimId": "s_1", "reason": "revoked", "revision": 7}}}
 	}}), "a")
-	if seen := lock.session.acknowledgeable(mustRenew(t, lock)); seen >= 7 {
+	if seen := lock.session.acknowledgeable(0, mustRenew(t, lock)); seen >= 7 {
 		t.Error("acknowledges revision", seen)
 	}
 	if err := lock.Unlock(); !errors.Is(err, ErrLost) {

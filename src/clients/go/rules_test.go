@@ -168,6 +168,33 @@ var rules = map[string]rule{
 		return object{"elapsedMs": elapsed.Milliseconds()}
 	}),
 
+	"acknowledgments/seen": ruleOf(func(given struct {
+		Seen, Revision int64
+		Ended          endedView
+		InUse          []string
+		IsNamedHolder  bool
+	}) object {
+		renewal, isInUse := response{claimView: claimView{Revision: given.Revision}, Ended: given.Ended}, map[string]bool{}
+		for _, id := range given.InUse {
+			isInUse[id] = true
+		}
+		return object{"seen": nextSeen(given.Seen, renewal, isInUse, given.IsNamedHolder)}
+	}),
+
+	"sessions/opening": ruleOf(func(given struct {
+		Status                              int
+		Body                                response
+		ElapsedMs                           int64
+		IsResent, IsReplaced, IsNamedHolder bool
+	}) object {
+		names := map[openingStep]string{
+			openingUse: "use", openingResend: "resend", openingRestart: "restart", openingNewID: "new-id", openingFail: "fail",
+		}
+		given.Body.status = given.Status
+		facts := openingFacts{milliseconds(given.ElapsedMs), given.IsResent, given.IsReplaced, given.IsNamedHolder}
+		return object{"action": names[nextOpeningStep(given.Body, given.Body.rejection(), facts)]}
+	}),
+
 	"clusters/adoption": ruleOf(func(given struct {
 		ClusterID string
 		Endpoints [][]givenReports

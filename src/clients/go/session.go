@@ -55,21 +55,24 @@ func (c *Client) open(ctx context.Context, ttl time.Duration, label string) (*se
 	if len(c.options.Metadata) > 0 {
 		body["metadata"] = c.options.Metadata
 	}
-	for isRepeated := false; ; isRepeated = true {
+	for isResent := false; ; {
 		body["sessionId"] = id
 		sent, cluster := c.clock.now(), c.nodes.currentCluster()
 		opened, err := c.nodes.request(ctx, request{method: "POST", path: "/v1/sessions", body: body, cluster: cluster})
-		switch {
-		case cluster.ctx.Err() != nil: // Open it in the new cluster.
-		case opened.Ended.session.LostHolds && c.isNamed():
-			return nil, lostError("everything held by "+c.options.As, err)
-		case opened.Code == "session-expired" && !c.isNamed(): // An attempt whose response was lost opened it, and it has ended since.
-			id = newID()
-		case err != nil:
-			return nil, err
-		case isRepeated || c.clock.now()-sent < milliseconds(opened.LeaseMs)/2: // Otherwise little is left, and resending renews it.
+		facts := openingFacts{elapsed: c.clock.now() - sent, isResent: isResent, isReplaced: cluster.ctx.Err() != nil, isNamed: c.isNamed()}
+		step := nextOpeningStep(opened, err, facts)
+		switch step {
+		case openingUse:
 			return c.startSession(id, cluster, sent, opened), nil
+		case openingFail:
+			if opened.Ended.session.LostHolds && c.isNamed() {
+				err = lostError("everything held by "+c.options.As, err)
+			}
+			return nil, err
+		case openingNewID:
+			id = newID()
 		}
+		isResent = step == openingResend
 	}
 }
 
@@ -226,7 +229,7 @@ func (s *session) keepAlive(due time.Duration) {
 			continue
 		}
 		due = leaseOf(sent, renewal).renewAt
-		if upTo := s.acknowledgeable(renewal); upTo > seen {
+		if upTo := s.acknowledgeable(seen, renewal); upTo > seen {
 			seen, due = upTo, 0 // Other clients are blocked until the acknowledgment arrives.
 		}
 	}
@@ -322,11 +325,10 @@ func revokedError(reason string) error {
 	return &termination{"revoked", "an operator revoked it (" + reason + ")"}
 }
 
-// acknowledgeable returns the revision to send as "seen", or 0. An acknowledgment lets the cluster reassign the locks, so it must exclude
-// holds under which work may still be running. The client of a named holder cannot know that.
-func (s *session) acknowledgeable(renewal response) int64 {
-	if len(renewal.Ended.holds) == 0 || s.client.isNamed() {
-		return 0
+// acknowledgeable applies nextSeen to the claims that are in use now.
+func (s *session) acknowledgeable(seen int64, renewal response) int64 {
+	if len(renewal.Ended.holds) == 0 {
+		return seen
 	}
 	s.mutex.Lock()
 	defer s.mutex.Unlock()
@@ -334,13 +336,5 @@ func (s *session) acknowledgeable(renewal response) int64 {
 	for l := range s.locks {
 		isInUse[l.claim] = true
 	}
-	var newest int64
-	limit := renewal.Revision
-	for _, end := range renewal.Ended.holds {
-		newest = max(newest, end.Revision)
-		if isInUse[end.ClaimID] {
-			limit = min(limit, end.Revision-1)
-		}
-	}
-	return min(newest, limit)
+	return nextSeen(seen, renewal, isInUse, s.client.isNamed())
 }

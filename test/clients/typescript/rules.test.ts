@@ -20,6 +20,10 @@ import { RequestFailures } from "../../../src/clients/typescript/routing/request
 import { createRequests, defaultTimeoutMs } from "../../../src/clients/typescript/routing/requests.ts";
 import { Survey } from "../../../src/clients/typescript/routing/survey.ts";
 import type { ApiRequest } from "../../../src/clients/typescript/routing/try.ts";
+import {
+  type AcknowledgmentFacts,
+  nextSeen,
+} from "../../../src/clients/typescript/session/acknowledgment.ts";
 import { explainLapse, type Lapse } from "../../../src/clients/typescript/session/lapse.ts";
 import {
   beginLease,
@@ -29,6 +33,7 @@ import {
   type LeaseGrant,
   stepLease,
 } from "../../../src/clients/typescript/session/lease.ts";
+import { nextOpeningStep } from "../../../src/clients/typescript/session/opening.ts";
 import {
   classify,
   isNoRoute,
@@ -64,6 +69,20 @@ interface GivenResponse {
 interface GivenGrant extends Pick<LeaseGrant, "leaseMs" | "renewAfterMs" | "revokes"> {
   readonly sentAtMs: number;
   readonly receivedAtMs: number;
+}
+
+interface GivenEnds extends Pick<AcknowledgmentFacts, "seen" | "revision" | "ended"> {
+  readonly inUse: readonly string[];
+  readonly isNamedHolder?: boolean;
+}
+
+interface GivenOpening {
+  readonly status: number;
+  readonly body: Record<string, unknown>;
+  readonly elapsedMs: number;
+  readonly isResent?: boolean;
+  readonly isReplaced?: boolean;
+  readonly isNamedHolder?: boolean;
 }
 
 interface TableStep {
@@ -145,6 +164,16 @@ const rules: Readonly<Record<string, (given: never) => object>> = {
   "leases/clock": (given: { samples: ClockSample[] }) => ({
     elapsedMs: given.samples.reduce(advanceElapsed, beginElapsed({ monotonicMs: 0, wallMs: 0 })).elapsedMs,
   }),
+
+  "acknowledgments/seen": ({ inUse, isNamedHolder = false, ...given }: GivenEnds) => ({
+    seen: nextSeen({ ...given, inUse: new Set(inUse), isShared: isNamedHolder }),
+  }),
+
+  "sessions/opening"({ status, body, elapsedMs, ...flags }: GivenOpening) {
+    const { isResent = false, isReplaced = false, isNamedHolder: hasFixedId = false } = flags;
+    const response = { status, body, text: JSON.stringify(body) };
+    return { action: nextOpeningStep(response, { elapsedMs, isResent, isReplaced, hasFixedId }).kind };
+  },
 
   "clusters/adoption"(given: { clusterId?: string; endpoints: { clusterId: string; times: number }[][] }) {
     const survey = new Survey(given.clusterId);

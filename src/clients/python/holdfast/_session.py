@@ -16,11 +16,12 @@ import uuid
 import weakref
 from typing import Callable
 
+from ._acknowledgment import next_seen
 from ._arguments import named_session_id
 from ._claims import Claim, ClaimPoller
 from ._clock import now
 from ._concurrency import start_thread
-from ._errors import HoldfastError, Json, expect_success
+from ._errors import HoldfastError, Json, expect_success, rejection_error
 from ._events import StateReporter
 from ._fork import PerProcess, inherited_reason
 from ._identity import REPLACED
@@ -28,6 +29,7 @@ from ._lapse import RenewalHistory
 from ._lease import deadline_of, lease_of
 from ._loss import CLOSED, MAX_HOLD, Loss, hold_ended, revoked, session_ended
 from ._nodes import Nodes, SessionNodes
+from ._opening import next_opening_step
 from ._reports import REPORT_SECONDS
 
 # After one of these responses to a release, the claim holds nothing.
@@ -88,15 +90,24 @@ class Session:
             raise
 
     def _open(self, nodes: Nodes, fields: Json) -> tuple[float, Json]:
+        is_resent = False
         while True:
             sent, self.nodes = now(), SessionNodes(nodes)
             response = self.nodes.request("POST", "/v1/sessions", {**fields, "sessionId": self.id})
-            if self.nodes.cluster.replaced.locked():
-                continue
-            if response[0] != 410 or self.name is not None:
-                return sent, expect_success(response)
-            # An earlier attempt opened the session, its response was lost, and the session has ended since.
-            self.id = str(uuid.uuid4())
+            step = next_opening_step(
+                response,
+                now() - sent,
+                is_resent=is_resent,
+                is_replaced=self.nodes.cluster.replaced.locked(),
+                is_named=self.name is not None,
+            )
+            if step == "use":
+                return sent, response[1]
+            if step == "fail":
+                raise rejection_error(response[1])
+            if step == "new-id":
+                self.id = str(uuid.uuid4())
+            is_resent = step == "resend"
 
     def _handle_replacement(self) -> None:
         if os.getpid() == self._pid:
@@ -318,10 +329,7 @@ class Session:
             self.lease = self.lease.renewed(lease_of(sent, view), now())
             if not self.is_over:
                 self._history.record_renewal(sent)
-            # `seen` lets the next client have the lock, so it advances only when no caller is still inside
-            # an ended hold. A named holder cannot know that about its other processes.
-            if self.name is None and not any(claim.id in self._ended for claim in claims):
-                self._seen = view["revision"]
+            self._seen = next_seen(self._seen, view, {claim.id for claim in claims}, self.name is not None)
             if self.revokes or not self._history.stalls_repeatedly(now()):
                 self._mutex.notify_all()
 

@@ -55,6 +55,22 @@ def test_counts_a_deadline_from_the_request(node, client, monkeypatch, is_revoke
         hold.release()
 
 
+def test_resends_a_slow_request_for_a_session_once(node, client, monkeypatch):
+    now, ids = _session.now, []
+    monkeypatch.setattr(_session, "now", lambda: now() + 400 * len(ids))
+
+    def respond(request):
+        if request.path == "/v1/sessions":
+            ids.append(request.body["sessionId"])
+            return {"status": 410, "code": "session-expired"} if len(ids) == 1 else {"leaseMs": 600_000}
+        return None
+
+    node.script = respond
+    with client.lock("a") as hold:
+        hold.check()
+    assert ids[0] != ids[1] and ids[1:] == [ids[1]] * 2
+
+
 def test_acknowledges_an_ended_hold_only_after_its_release(node, client):
     hold = client.lock("a").acquire()
     ended = {"claimId": hold._claim, "reason": "revoked", "revision": 7}
@@ -68,6 +84,16 @@ def test_acknowledges_an_ended_hold_only_after_its_release(node, client):
     with pytest.raises(LockLost):
         hold.release()
     until(lambda: 7 in seen())
+
+
+def test_acknowledges_an_earlier_end_while_a_later_one_is_in_use(node, client):
+    hold = client.lock("a").acquire()
+    ends = [("released", 5), (hold._claim, 7)]
+    ended = [{"claimId": claim, "reason": "revoked", "revision": revision} for claim, revision in ends]
+    requests = record(node, lambda _: {"revision": 9, "ended": ended})
+
+    until(lambda: any(body.get("seen") for *_, body in requests))
+    assert max(body.get("seen", 0) for *_, body in requests) == 6
 
 
 def test_leaves_a_named_holders_loss_for_its_next_step(node):

@@ -7,6 +7,7 @@ from pathlib import Path
 import pytest
 
 from holdfast import NotRecorded
+from holdfast._acknowledgment import next_seen
 from holdfast._addresses import AddressTable, State
 from holdfast._backoff import (
     DEFAULT_TIMEOUT_SECONDS,
@@ -22,6 +23,7 @@ from holdfast._http import Response
 from holdfast._lapse import RenewalHistory
 from holdfast._lease import deadline_of, lease_of
 from holdfast._loss import CLOSED, hold_ended, revoked
+from holdfast._opening import next_opening_step
 from holdfast._outcomes import has_term_failed, outcome_of
 from holdfast._reports import REPORT_SECONDS, delivery_of, start_job_seconds
 from holdfast._survey import Survey, describe_mismatch
@@ -169,6 +171,23 @@ def run_clock(given):
     for sample in given["samples"]:
         elapsed, offsets = advance(offsets, sample["monotonicMs"] / 1000, sample["wallMs"] / 1000)
     return {"elapsedMs": ms(elapsed)}
+
+
+@rule("acknowledgments/seen")
+def run_seen(given):
+    return {"seen": next_seen(given["seen"], given, given["inUse"], given.get("isNamedHolder", False))}
+
+
+@rule("sessions/opening")
+def run_opening(given):
+    step = next_opening_step(
+        (given["status"], given["body"]),
+        given["elapsedMs"] / 1000,
+        is_resent=given.get("isResent", False),
+        is_replaced=given.get("isReplaced", False),
+        is_named=given.get("isNamedHolder", False),
+    )
+    return {"action": step}
 
 
 @rule("clusters/adoption")

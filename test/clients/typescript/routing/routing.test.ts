@@ -1,8 +1,11 @@
 /** How requests treat load balancers, other services and other clusters, against scripted hosts on a fake clock. */
 import { afterEach, beforeEach, describe, expect, it, vi } from "vitest";
 import { endpointOf } from "../../../../src/api/endpoints.ts";
+import { createClaims } from "../../../../src/clients/typescript/protocol/claims.ts";
 import { createRequests, type RequestsOptions } from "../../../../src/clients/typescript/routing/requests.ts";
+import { ClientSession } from "../../../../src/clients/typescript/session/session.ts";
 import { createTokenSource } from "../../../../src/clients/typescript/session/token-supplier.ts";
+import { createElapsedClock } from "../../../../src/clients/typescript/transport/elapsed-clock.ts";
 import type {
   ClientHttpRequest,
   ClientHttpResponse,
@@ -289,6 +292,38 @@ describe("another cluster", () => {
     expect(response).toMatchObject({ status: 410, body: { code: "session-expired" } });
     // The new cluster rejected this try for its cluster ID.
     expect(sent).toEqual([`${gateway}/v1/claims`]);
+  });
+
+  /** Returns the options for a session of cluster a, which cluster b has just replaced. */
+  async function sessionOptionsAfterReplacement() {
+    const { requests } = await clientOfClusterA([gateway]);
+    services[gateway] = (path, headers) => {
+      const response = node("leader", "b")(path, headers);
+      const isGrant = response?.status === 200 && path.startsWith("/v1/sessions");
+      return isGrant ? { ...response, text: '{"leaseMs":60000,"renewAfterMs":20000}' } : response;
+    };
+    const parts = { requests, host: fakeTimeHost, timeoutMs: 10_000 };
+    const none = { ttlMs: undefined, lockDelayMs: undefined, label: undefined, metadata: undefined };
+    const clock = createElapsedClock(fakeTimeHost);
+    return { ...parts, ...none, claims: createClaims(parts), clock, maxStallMs: 0 };
+  }
+
+  it("opens a session that was requested from the old one", async () => {
+    const options = await sessionOptionsAfterReplacement();
+
+    const session = await after(100, ClientSession.openNamed(options, "deploy"));
+
+    expect(session).toMatchObject({ isOver: false });
+    // One try is rejected for its cluster ID. The response to the next is discarded, because its call began earlier.
+    expect(sent).toEqual(Array(3).fill(`${gateway}/v1/sessions`));
+  });
+
+  it("does not lend its session of the same ID to a client that was joining the old one", async () => {
+    const options = await sessionOptionsAfterReplacement();
+
+    const failure = await after(100, ClientSession.borrow(options, "as.0123"));
+
+    expect(failure).toMatchObject({ name: "RefusedError", code: "session-expired" });
   });
 });
 

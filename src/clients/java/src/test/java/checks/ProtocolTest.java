@@ -15,6 +15,7 @@ import java.util.concurrent.ConcurrentLinkedQueue;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.UnaryOperator;
+import java.util.stream.Collectors;
 import org.junit.Rule;
 import org.junit.Test;
 import org.junit.rules.TemporaryFolder;
@@ -44,6 +45,20 @@ public final class ProtocolTest {
       until(() -> hold.revocation().isPresent() && renewals.get() > 1);
 
       expect(false, hold.isValid());
+    }
+  }
+
+  @Test
+  public void resendsASlowRequestForASessionOnce() throws Exception {
+    // Any response is too slow for a lease of 0 ms. The client uses the second one, finds it lapsed, and starts over.
+    Queue<String> responses = new ConcurrentLinkedQueue<>(
+        List.of(json(410, "{'code':'session-expired'}"), MockNode.grant(0), MockNode.grant(0), GRANT));
+    try (MockNode node = new MockNode(request -> request.startsWith("POST /v1/sessions ") ? responses.remove() : GRANT);
+        Holdfast client = Holdfast.builder().endpoints(node.url()).label("opens").build()) {
+      client.acquire("a");
+
+      List<String> opens = node.bodies.stream().filter(body -> body.contains("opens")).collect(Collectors.toList());
+      expect(List.of(0, 1, 1, 3), opens.stream().map(opens::indexOf).collect(Collectors.toList()));
     }
   }
 

@@ -8,6 +8,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import java.util.function.Consumer;
+import java.util.stream.Collectors;
 
 /**
  * One session in the cluster: renews its lease, and reports every loss in time. A failed renewal does not end the
@@ -173,7 +174,7 @@ final class Session {
       }
       long revision = acknowledgeable(response.body);
       isRenewalRequested |= revision > acknowledged; // Other clients are blocked until the acknowledgment arrives.
-      acknowledged = Math.max(acknowledged, revision);
+      acknowledged = revision;
       scheduleRenewal(lease.renewAt);
     });
   }
@@ -233,22 +234,13 @@ final class Session {
     }
   }
 
-  /**
-   * Returns the revision to send as {@code seen}, or 0. An acknowledgment lets the cluster reassign the locks, so it
-   * must exclude holds under which work may still be running. The client of a named holder cannot know that.
-   */
+  /** Applies {@link Acknowledgment#nextSeen} to the claims that are in use now. */
   private long acknowledgeable(Json response) {
-    Map<String, Json> ends = byClaimId(response.list("ended"));
-    if (ends.isEmpty() || client.named != null) {
-      return 0;
+    if (response.list("ended").isEmpty()) {
+      return acknowledged;
     }
-    long revision = ends.values().stream().mapToLong(end -> end.number("revision")).reduce(0, Math::max);
-    for (Claim claim : claims) {
-      if (ends.containsKey(claim.id)) {
-        revision = Math.min(revision, ends.get(claim.id).number("revision") - 1);
-      }
-    }
-    return Math.min(revision, response.number("revision"));
+    Set<String> inUse = claims.stream().map(claim -> claim.id).collect(Collectors.toSet());
+    return Acknowledgment.nextSeen(acknowledged, response, inUse, client.named != null);
   }
 
   private static Map<String, Json> byClaimId(List<Json> entries) {

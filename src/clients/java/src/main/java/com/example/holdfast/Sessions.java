@@ -173,26 +173,23 @@ final class Sessions implements Recovery.Participant {
     return response;
   }
 
-  private void open(String id, boolean isRepeated) {
+  private void open(String id, boolean isResent) {
     Map<String, Object> body = new HashMap<>(fields);
     body.put("sessionId", id);
     long sent = Clock.now();
     Request request = Request.post("/v1/sessions", body).within(cluster.idCheck.current);
     cluster.send(request, scope, response -> {
-      if (request.identity != cluster.idCheck.current) {
-        open(id, false); // The cluster has been replaced.
-      } else if (named != null && response.body.get("ended").isTrue("lostHolds")) {
-        settle(null, named.lostEverything(response));
-      } else if (named == null && response.hasCode("session-expired")) {
-        open(randomId(), false); // An attempt whose response was lost opened it, and it has ended since.
-      } else if (!response.isOk()) {
-        settle(null, response.error());
-      } else if (!isRepeated && Clock.now() - sent >= response.body.number("leaseMs") / 2) {
-        open(id, true); // Little of the lease is left, and resending renews it.
-      } else {
+      boolean isReplaced = request.identity != cluster.idCheck.current;
+      OpeningStep step = OpeningStep.after(response, Clock.now() - sent, isResent, isReplaced, named != null);
+      if (step == OpeningStep.USE) {
         current = new Session(this, id, sent, response.body);
         current.start();
         settle(current, null);
+      } else if (step == OpeningStep.FAIL) {
+        boolean hasLostHolds = named != null && response.body.get("ended").isTrue("lostHolds");
+        settle(null, hasLostHolds ? named.lostEverything(response) : response.error());
+      } else {
+        open(step == OpeningStep.NEW_ID ? randomId() : id, step == OpeningStep.RESEND);
       }
     });
   }

@@ -37,6 +37,8 @@ public final class RulesTest {
       rule("leases/lease", RulesTest::lease),
       rule("leases/revoke", RulesTest::revoke),
       rule("leases/clock", RulesTest::clock),
+      rule("acknowledgments/seen", RulesTest::seen),
+      rule("sessions/opening", RulesTest::opening),
       rule("clusters/adoption", RulesTest::adoption),
       rule("clusters/mixed", RulesTest::mixed),
       rule("outages/fail-fast", RulesTest::failFast),
@@ -185,6 +187,17 @@ public final class RulesTest {
       elapsedMs = clock.advance(sample.number("monotonicMs"), sample.number("wallMs"));
     }
     return Map.of("elapsedMs", elapsedMs);
+  }
+
+  private static Map<String, ?> seen(Json given) {
+    Set<String> inUse = Set.copyOf(stringsOf(given, "inUse"));
+    return Map.of("seen", Acknowledgment.nextSeen(given.number("seen"), given, inUse, given.isTrue("isNamedHolder")));
+  }
+
+  private static Map<String, ?> opening(Json given) {
+    Response response = new Response((int) given.number("status"), given.get("body"));
+    return Map.of("action", nameOf(OpeningStep.after(response, given.number("elapsedMs"),
+        given.isTrue("isResent"), given.isTrue("isReplaced"), given.isTrue("isNamedHolder"))));
   }
 
   private static Map<String, ?> adoption(Json given) {
