@@ -42,6 +42,8 @@ export class ClientProxy {
   responseDelayMs = 0;
   /** Replaces the value in keepalive responses. */
   keepAliveNodes: 1 | undefined;
+  /** Shortens the value in responses, so that a client with a long TTL renews often. */
+  renewAfterMs: 100 | undefined;
   /** Totals since the start. Requests are counted by their responses, because a client masks its frames. */
   readonly used = { connections: 0, requests: 0 };
   /** If set, new connections are reset. */
@@ -206,6 +208,10 @@ export class ClientProxy {
     // All ports have five digits, so the lengths in headers and frames stay correct.
     for (const [nodeUrl, url] of this.#urls) text = text.replaceAll(nodeUrl, url);
     if (this.keepAliveNodes) text = text.replace(/(?<="keepAliveNodes":)\d/g, `${this.keepAliveNodes}`);
+    if (this.renewAfterMs)
+      text = text.replace(/(?<="renewAfterMs":)\d{3,}/g, ({ length }) =>
+        `${this.renewAfterMs}`.padEnd(length),
+      );
     const trigger = [...this.#triggers].find(({ pattern }) => pattern.test(text));
     if (trigger?.drops === true) this.#close(link);
     else if (trigger?.delayMs) setTimeout(() => link.client.write(text, "latin1"), trigger.delayMs);

@@ -40,6 +40,13 @@ export const seededBugs: readonly SeededBug[] = [
     failure: /beyond its deadline/,
   },
   {
+    name: "acknowledges an ended hold that is still in use",
+    file: "session/acknowledgment.js",
+    change: ["inUse.has(end.claimId)", "false"],
+    scenario: "keeps a rival waiting",
+    failure: twoHolders,
+  },
+  {
     name: "treats 410 as a successful renewal",
     file: "session/lease.js",
     change: ['phase: "lost", isRenewing: false', "validUntilMs: 1e9, renewAtMs: 1e9, isRenewing: false"],

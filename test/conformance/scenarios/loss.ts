@@ -3,7 +3,7 @@ import { expect } from "vitest";
 import { pause } from "../../support/wait.ts";
 import type { Driver, Reply } from "../driver.ts";
 import type { ClientProxy } from "../proxy.ts";
-import { type ClientOptions, type Scenario, type Scene, shortTtlMs } from "../scene.ts";
+import { type ClientOptions, longTtlMs, type Scenario, type Scene, shortTtlMs } from "../scene.ts";
 
 interface Holder {
   readonly client: Driver;
@@ -50,6 +50,18 @@ async function revoke({ operator }: Scene, name: string, inMs: number): Promise<
   await operator.request("POST", `claims/${claimId}:revoke`, { inMs, reason: "conformance" });
 }
 
+/** Returns a client that renews often, although neither its lease nor a hand-back runs out during a scenario. */
+async function frequentRenewer(scene: Scene, options: ClientOptions = {}) {
+  const { client, proxy } = await scene.client({ ttlMs: longTtlMs, ...options });
+  proxy.renewAfterMs = 100;
+  return { client, proxy };
+}
+
+/** Waits until the client has had several chances to learn of an ended hold and to acknowledge it. */
+async function awaitRenewals(proxy: ClientProxy): Promise<void> {
+  for (let count = 0; count < 8; count++) await proxy.response(/"leaseMs"/);
+}
+
 export const loss: readonly Scenario[] = [
   {
     title: "keeps the first lock of a process that is older than its TTL",
@@ -83,6 +95,47 @@ export const loss: readonly Scenario[] = [
       held.proxy.partition();
       await expectLossByDeadline(scene, held);
       await expectLossBeforeGrant(scene, held);
+    },
+  },
+  {
+    title: "keeps a rival waiting until its work under a revoked hold has stopped",
+    needs: ["callbacks"],
+    async run(scene) {
+      const { client, proxy } = await frequentRenewer(scene);
+      const [name, otherName] = [scene.name("a"), scene.name("b")];
+      const other = await client.lock(otherName);
+      const work = client.send("work", { name, via: "lock" });
+      await scene.untilEvent(client, work, "working");
+      const rival = await scene.operator.compete(name);
+
+      await revoke(scene, name, 0);
+      await scene.untilEvent(client, work, "signaled");
+      // A client may send an acknowledgment only when a lost hold is released. This one must not cover both.
+      await revoke(scene, otherName, 0);
+      await scene.untilEvent(client, other, "lost");
+      await client.send("release", { hold: other.id }).reply;
+      await awaitRenewals(proxy);
+
+      expect((await scene.operator.lock(name)).holders, "two holders").toEqual([]);
+      await client.call("resume", { hold: work.id });
+      expect(await work.reply).toMatchObject({ error: "lost" });
+      // Only the acknowledgment can end the hand-back before the scenario times out.
+      await rival.granted();
+    },
+  },
+  {
+    title: "leaves a named holder's revoked lock unacknowledged, so that its next step learns of the loss",
+    needs: ["named", "callbacks"],
+    async run(scene) {
+      const { client, proxy } = await frequentRenewer(scene, { as: scene.name("job") });
+      const name = scene.name("a");
+      // The named holder keeps the lock after this step.
+      await client.release(await client.lock(name));
+
+      await revoke(scene, name, 0);
+      await awaitRenewals(proxy);
+
+      expect(await client.request(name, { waitMs: 0 }).reply).toMatchObject({ error: "lost" });
     },
   },
   {
