@@ -12,6 +12,7 @@ import java.util.List;
 import java.util.Queue;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentLinkedQueue;
+import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.UnaryOperator;
@@ -43,6 +44,31 @@ public final class ProtocolTest {
 
       slow.complete(json(200, "{'leaseMs':60000,'revokes':[{'claimId':'s_1','leftMs':500}]}"));
       until(() -> hold.revocation().isPresent() && renewals.get() > 1);
+
+      expect(false, hold.isValid());
+    }
+  }
+
+  @Test
+  public void countsADeadlineFromTheTryThatSucceededAndNotFromALaterHedge() throws Exception {
+    String grant = MockNode.grant(6_000);
+    CompletableFuture<String> slow = new CompletableFuture<>();
+    List<Long> arrivalsNs = new CopyOnWriteArrayList<>();
+    UnaryOperator<String> script = request -> {
+      if (!request.contains(":keepalive")) {
+        return grant;
+      }
+      arrivalsNs.add(System.nanoTime());
+      return arrivalsNs.size() == 1 ? slow.join() : "";
+    };
+    try (MockNode node = new MockNode(script); Holdfast client = Holdfast.builder().endpoints(node.url()).build()) {
+      Hold hold = client.acquire("a");
+      until(() -> arrivalsNs.size() > 1);
+
+      // This much time has passed since the first try, but not since the hedge.
+      long leftMs = (arrivalsNs.get(1) - arrivalsNs.get(0)) / 2_000_000;
+      slow.complete(json(200, "{'leaseMs':60000,'revokes':[{'claimId':'s_1','leftMs':" + leftMs + "}]}"));
+      until(() -> hold.revocation().isPresent());
 
       expect(false, hold.isValid());
     }
