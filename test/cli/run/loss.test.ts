@@ -270,6 +270,17 @@ describe("a run under another process's hold", () => {
     expect(run.exitCode).toBe(90);
   });
 
+  it("does not acknowledge a loss that another step of its named holder has yet to learn of", async () => {
+    await runToEnd(world, "run b --as pipeline");
+    const run = await startRun(world, "run a --as pipeline");
+
+    await world.revoke("b");
+    await world.advance(30_000);
+
+    expect([run.exitCode, acknowledgmentsOf(run)]).toEqual([undefined, []]);
+    expect((await runToEnd(world, "run b --as pipeline")).exitCode).toBe(90);
+  });
+
   it("runs a job once, even if a named holder's steps start it together", async () => {
     const steps = [1, 2].map(
       () => new VirtualRun(world, "run a --as pipeline --once monday", { workMs: 2_000 }),
