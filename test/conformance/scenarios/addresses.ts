@@ -90,7 +90,8 @@ export const addresses: readonly Scenario[] = [
 
       const change = async (...args: string[]) =>
         (await holdfast(["cluster", ...args], [old.url])).code === 0;
-      const discovered = proxy.response(/"members":.*"n2"/);
+      // Until it is added, the same response lists the node under `joining`, which clients ignore.
+      const discovered = proxy.response(/"members":\[[^\]]*"n2"/);
       await scene.until("the new member", () => change("add", "n2"));
       await discovered;
       // The client must not learn of the new member from a redirect.
