@@ -34,7 +34,8 @@ interface Attempt {
   readonly member: SimMember;
   /** Closes the client's end of the connection. */
   close(): void;
-  finish(response: SimHttpResponse | undefined): void;
+  /** If `keepsLeader`, a missing response does not make the client look for another leader. */
+  finish(response: SimHttpResponse | undefined, keepsLeader?: boolean): void;
 }
 
 export class ClientHttp {
@@ -53,11 +54,13 @@ export class ClientHttp {
   /**
    * Makes one attempt and returns its response. Returns undefined after `limitMs` on the client's clock.
    * `goesTo` is called with the target member, but only if the request uses the client's current token.
+   * `onSent` receives a function that breaks the connection, after which the attempt returns undefined.
    */
   attempt(
     request: HttpRequestSent,
     limitMs: number,
     goesTo?: (member: SimMember) => void,
+    onSent?: (breakConnection: () => void) => void,
   ): Wait<SimHttpResponse | undefined> {
     return (resume) => {
       const { members, random, network, process, recorder, name } = this.#o;
@@ -78,12 +81,12 @@ export class ClientHttp {
       const attempt: Attempt = {
         member,
         close: () => network.carry(name, member.name, () => close?.()),
-        finish: (response) => {
+        finish: (response, keepsLeader = false) => {
           if (isFinished) return;
           isFinished = true;
           this.#attempts.delete(attempt);
           const verified = response === undefined ? undefined : (verify?.(response) ?? response);
-          this.#recordLeader(verified, member);
+          if (!keepsLeader) this.#recordLeader(verified, member);
           resume(verified);
         },
       };
@@ -102,6 +105,11 @@ export class ClientHttp {
         if (isFinished) return;
         attempt.finish(undefined);
         attempt.close();
+      });
+      onSent?.(() => {
+        if (isFinished) return;
+        attempt.close();
+        attempt.finish(undefined, true);
       });
     };
   }

@@ -509,9 +509,8 @@ export class SimDisk {
     return {
       after: (ms, expired) => {
         let isCanceled = false;
-        this.#o.scheduler.after(ms, () => {
-          if (!isCanceled && this.#boot === boot) run(expired);
-        });
+        // As in Node.js, a timer can be canceled while it waits for a busy process.
+        this.#o.scheduler.after(ms, () => this.#boot === boot && run(() => isCanceled || expired()));
         return () => {
           isCanceled = true;
         };

@@ -1,6 +1,6 @@
 /**
  * One simulated member. It runs the real driver, Raft core, lock machine, storage protocol, request handlers
- * and Redis listener. The disk, network and clock are simulated. The member's process can crash at any side
+ * and Redis listener. The disk, network, clock and CPU are simulated. The member's process can crash at any side
  * effect, restart, exit on a disk error, and pause while input queues up.
  */
 
@@ -13,21 +13,26 @@ import type { ClaimChange } from "../../../src/core/locks/records.ts";
 import type { Settings } from "../../../src/core/locks/settings.ts";
 import { createContext } from "../../../src/server/frontend/handlers/context.ts";
 import type { HttpServerOptions } from "../../../src/server/frontend/handlers/contract.ts";
-import type { HttpContext, HttpHost } from "../../../src/server/frontend/handlers/exchange.ts";
+import type { HttpContext, HttpHost, Respond } from "../../../src/server/frontend/handlers/exchange.ts";
 import { type FrameCarrier, Frames } from "../../../src/server/frontend/handlers/frames.ts";
-import {
-  immediateQueue,
-  RequestQueue,
-} from "../../../src/server/frontend/handlers/load-shedding/request-queue.ts";
+import { classOf } from "../../../src/server/frontend/handlers/load-shedding/admission.ts";
+import { SliceScheduler } from "../../../src/server/frontend/handlers/load-shedding/slice-scheduler.ts";
 import { dispatchLocal } from "../../../src/server/frontend/handlers/local.ts";
-import { commonHeaders } from "../../../src/server/frontend/handlers/render/problems.ts";
+import {
+  commonHeaders,
+  problemBody,
+  tooManyRequests,
+} from "../../../src/server/frontend/handlers/render/problems.ts";
+import { routeOfTarget } from "../../../src/server/frontend/handlers/request/targets.ts";
 import { unreadyReasons } from "../../../src/server/frontend/handlers/routes/cluster.ts";
 import {
   type AccessOptions,
+  callerOf,
   type Identified,
   identifyCaller,
   type Sender,
 } from "../../../src/server/frontend/listener/authenticate.ts";
+import { realmOfCaller } from "../../../src/server/frontend/listener/fair-share.ts";
 import { defaultLimits } from "../../../src/server/frontend/listener/limits.ts";
 import { RedisConnection, type RedisConnectionHost } from "../../../src/server/frontend/redis/connection.ts";
 import { Keys } from "../../../src/server/frontend/redis/keys.ts";
@@ -39,6 +44,7 @@ import { createInlineMaker, type SnapshotMaker } from "../../../src/server/node/
 import { type RaftStorage, type SnapshotFiles, withWrites } from "../../../src/server/storage/contract.ts";
 import type { PeerStatus } from "../../../src/server/transport/contract.ts";
 import { createTestNode } from "../../../src/testing/node.ts";
+import { type CpuLoad, SimCpu } from "./cpu.ts";
 import type { SimDisk } from "./disk.ts";
 import type { MemberJournal } from "./journals.ts";
 import type { MemberTraits } from "./plan.ts";
@@ -91,8 +97,9 @@ export interface MemberOptions {
   readonly access: AccessOptions | undefined;
   /** The offset of the member's wall clock from true time. The offset must not affect any decision. */
   readonly wallOffsetMs: number;
-  /** If true, the member has tiny limits and the real request queue. */
+  /** If true, the member has tiny limits. */
   readonly isOverloaded?: boolean;
+  readonly cpu: CpuLoad;
   readonly traits: MemberTraits;
   readonly logBytes: number;
   readonly logCacheBytes: number;
@@ -121,6 +128,7 @@ export class SimMember {
   #driver: NodeDriver | undefined;
   #http: HttpContext | undefined;
   #redis: RedisConnectionHost | undefined;
+  #cpu: SimCpu | undefined;
   #boot = 0;
   #requests = 0;
   #isOpening = false;
@@ -146,6 +154,10 @@ export class SimMember {
 
   get disk(): SimDisk {
     return this.#o.disk;
+  }
+
+  get cpu(): SimCpu | undefined {
+    return this.#cpu;
   }
 
   get name(): string {
@@ -268,7 +280,7 @@ export class SimMember {
       },
       knownVersion: this.#knownVersion,
       host: {
-        monotonicMs: () => scheduler.now * clockRate,
+        monotonicMs: () => (this.#cpu?.nowMs() ?? scheduler.now) * clockRate,
         wallMs: () => this.#wallMs(),
         defer: (turn) => scheduler.after(0, () => this.#run(boot, turn)),
         send: (to, message) => {
@@ -291,6 +303,7 @@ export class SimMember {
           recorder.traced(this, event);
         },
         applied: (entry, outcome, changes, state) => {
+          this.#cpu?.spendOnEntry();
           recorder.applied(this, entry, outcome);
           this.#o.changed(entry.index, changes);
           journal?.applied(appliedChangesOf(outcome, changes, state));
@@ -339,10 +352,16 @@ export class SimMember {
   }
 
   /**
-   * Processes an input in the given boot of the process. A paused process handles the input when the pause
-   * ends. Catches an injected crash.
+   * Processes an input in the given boot of the process. A busy process handles the input in its turn.
    */
   #run(boot: number, input: () => void): void {
+    if (this.#boot !== boot) return;
+    if (this.#cpu === undefined) this.#execute(boot, input);
+    else this.#cpu.run(() => this.#execute(boot, input));
+  }
+
+  /** A paused process handles the input when the pause ends. Catches an injected crash. */
+  #execute(boot: number, input: () => void): void {
     if (this.#boot !== boot) return;
     if (this.#isPaused) {
       this.#backlog.push(() => this.#run(boot, input));
@@ -405,6 +424,7 @@ export class SimMember {
     this.#driver = undefined;
     this.#http = undefined;
     this.#redis = undefined;
+    this.#cpu = undefined;
     this.#isOpening = false;
     this.#boot++;
     this.#fuse = undefined;
@@ -475,16 +495,20 @@ export class SimMember {
         throw error;
       },
     };
-    if (!this.#o.isOverloaded)
-      return createContext(options, { ...defaultLimits, requests }, host, immediateQueue);
-    const limits = { ...defaultLimits, requests: 30, pendingFrames: 20, queuedBytes: 40_000 };
-    // Simulated time stands still during a turn. Each reading of this clock stands for a request's work.
-    let workMs = 0;
-    const queue = new RequestQueue(limits.queuedBytes, {
-      nowMs: () => scheduler.now + ++workMs,
-      afterTurn: (run) => void host.after(10, run),
+    const limits = this.#o.isOverloaded
+      ? { ...defaultLimits, requests: 30, pendingFrames: 20, queuedBytes: 40_000 }
+      : { ...defaultLimits, requests };
+    const cpu = new SimCpu({
+      scheduler,
+      random: createPrng(seed, `cpu ${id} ${boot}`),
+      load: this.#o.cpu,
+      after: host.after,
+      queuedBytesMax: limits.queuedBytes,
+      count: (event) => this.#o.recorder.count(event),
     });
-    return createContext(options, limits, host, queue);
+    this.#cpu = cpu;
+    const context = createContext(options, limits, host, cpu);
+    return { ...context, scans: new SliceScheduler(() => cpu.nowMs(), host.after) };
   }
 
   /** Opens a WebSocket, and returns functions that send a frame and close it. */
@@ -577,10 +601,32 @@ export class SimMember {
     }
     const id = `${this.name}-${this.#boot}-${++this.#requests}`;
     const identify = (): Identified => identifyCaller(http.options, senderOf(sent.headers));
-    // Simulated clients send only well-formed requests. The HTTP tests cover schema validation.
-    return dispatchLocal(http, { ...sent, id, identify }, (status, headers, body) =>
-      respond({ status, headers, body: JSON.parse(body as string) as SimHttpResponse["body"] }),
+    const onResponse: Respond = (status, headers, body) =>
+      respond({ status, headers, body: JSON.parse(body as string) as SimHttpResponse["body"] });
+    const found = routeOfTarget(sent.method, sent.target, Infinity);
+    if ("problem" in found) throw new Error(`${sent.target}: ${found.problem.detail}`);
+    let hangUp: (() => void) | undefined;
+    let isClosed = false;
+    // As in `http/app.ts`, a request is queued before its body is read.
+    http.requestQueue.submit(
+      classOf(found.match, { headers: sent.headers, body: undefined, caller: undefined }, this.#driver),
+      {
+        realm: () => realmOfCaller(callerOf(identify())),
+        handle: () => {
+          // Simulated clients send only well-formed requests. The HTTP tests cover schema validation.
+          hangUp = dispatchLocal(http, { ...sent, id, identify }, onResponse);
+          if (isClosed) hangUp();
+        },
+        reject: () => {
+          const body = problemBody(tooManyRequests, id, http.options);
+          onResponse(body.status, commonHeaders(http.options, id), JSON.stringify(body));
+        },
+      },
     );
+    return () => {
+      isClosed = true;
+      hangUp?.();
+    };
   }
 
   // ---- Redis ----------------------------------------------------------------------------------------------

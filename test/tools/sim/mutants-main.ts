@@ -17,6 +17,7 @@ import { availableParallelism } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
 import { shellQuote } from "../../../src/base/shell-quote.ts";
+import { instantCpu } from "./cpu.ts";
 import { type Kill, type Kills, type Mutant, mutants, seedsMax } from "./mutants.ts";
 import { copyWithBug } from "./patched.ts";
 import type { Plan } from "./plan.ts";
@@ -60,8 +61,8 @@ interface Verdict {
 }
 
 /**
- * Library clients, membership changes, Redis clients, multi-lock claims and early suspicion are enabled only
- * for mutants that need them. These features alter a run, and most make it longer.
+ * Library clients, membership changes, Redis clients, multi-lock claims, early suspicion, restless waiters and
+ * a busy CPU are enabled only for mutants that need them. These features alter a run, and most make it longer.
  */
 const basis: Partial<Plan> = {
   programs: 0,
@@ -72,6 +73,8 @@ const basis: Partial<Plan> = {
   traits: [],
   several: 0,
   suspectsEarly: false,
+  restlessness: 0,
+  cpu: instantCpu,
   // The checks of an overloaded seed presume a leader that keeps its quorum.
   isOverloaded: false,
 };
@@ -224,7 +227,7 @@ async function firstKill(
   const args = [
     "--first",
     "--plan",
-    JSON.stringify({ ...basis, ...plan }),
+    JSON.stringify(plan === "ordinary" ? {} : { ...basis, ...plan }),
     "--from",
     String(from),
     "--seeds",

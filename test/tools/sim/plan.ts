@@ -4,6 +4,7 @@
  * combination. Has no side effects.
  */
 import { createPrng, type Prng } from "../../../src/base/prng.ts";
+import type { CpuLoad } from "./cpu.ts";
 
 /** What is true only on one member's host. Each limit replaces the plan's. */
 export interface MemberTraits {
@@ -59,6 +60,10 @@ export interface Plan {
   readonly thinkMs: number;
   /** The probability that a client abandons an acquire within 300 ms. */
   readonly impatience: number;
+  /** The probability that a waiting client breaks its polls, and reads its claim through other routes meanwhile. */
+  readonly restlessness: number;
+  /** How busy each member's CPU is. */
+  readonly cpu: CpuLoad;
   /** The maximum hold time. Most holds last no longer than a tenth of this value. */
   readonly holdMs: number;
   /** The duration of the initial fault-free phase. */
@@ -120,7 +125,7 @@ export interface Plan {
   readonly isFenced: boolean;
   /** If true, a minority of members stays down or partitioned after the fault phase. */
   readonly staysBroken: boolean;
-  /** If true, members have tiny limits and the real request queue, and a flood exhausts them (`overload.ts`). */
+  /** If true, members have tiny limits, and a flood exhausts them (`overload.ts`). */
   readonly isOverloaded: boolean;
   readonly faults: readonly FaultKind[];
   /** The numbers of the faults to omit, for shrinking. */
@@ -228,6 +233,8 @@ export function planOf(seed: number): Plan {
     ...basis,
     ttlMs: ttlOf(random, clock),
     ...fixed,
+    restlessness: createPrng(seed, "restlessness").pick([0, 0.2, 0.5, 0.9]),
+    cpu: cpuOf(seed),
   };
   if (random.chance(0.06)) return { ...common, ...calmPlan(random) };
   // Renaming this random stream would change the plans of recorded seeds.
@@ -268,6 +275,12 @@ export function planOf(seed: number): Plan {
     faults: faultKinds.filter((kind) => random.chance(isGrayFailure(kind) ? 0.1 : 0.3)),
   };
   return { ...plan, ...inequalityOf(seed, plan) };
+}
+
+/** In two thirds of the seeds, other clients' requests come in bursts that outlast the queue's time slice. */
+function cpuOf(seed: number): CpuLoad {
+  const random = createPrng(seed, "cpu");
+  return { requestMs: random.pick([0.02, 0.1, 0.5]), burstMs: random.pick([0, 100, 300]) };
 }
 
 /** In 40% of eligible seeds, the members differ in their limits and clocks. In a fifth of those, also in memory. */
@@ -400,6 +413,8 @@ function calmPlan(
   | "logCacheBytes"
   | "without"
   | "impatience"
+  | "restlessness"
+  | "cpu"
   | "redis"
   | "several"
   | "isOverloaded"
@@ -443,6 +458,7 @@ export const grayFailurePlan: Partial<Plan> = {
 /** Overrides for a plan in which only load threatens a holder. A full log would reject renewals too. */
 const overloadedPlan: Partial<Plan> = {
   isOverloaded: true,
+  cpu: { requestMs: 1, burstMs: 0 },
   clients: 2,
   threads: 2,
   logBytes: 1 << 30,

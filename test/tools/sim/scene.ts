@@ -5,6 +5,7 @@
 import { createPrng } from "../../../src/base/prng.ts";
 import { isUndecided } from "../check/responses.ts";
 import { ClientHttp, post } from "./client-http.ts";
+import { instantCpu } from "./cpu.ts";
 import type { HttpRequestSent, SimHttpResponse, SimMember } from "./member.ts";
 import type { Plan } from "./plan.ts";
 import { ClientProcess } from "./process.ts";
@@ -15,6 +16,8 @@ const idlePlan: Plan = {
   joiners: 0,
   isUpgraded: false,
   isOverloaded: false,
+  cpu: instantCpu,
+  restlessness: 0,
   hasTokens: false,
   wishEveryMs: 1_000,
   members: 3,

@@ -6,6 +6,7 @@
  * - `leader-stays`: there is no further election.
  */
 import { catchUpMsMax, progressOf } from "./catch-up.ts";
+import { burstDelayMsMax } from "./cpu.ts";
 import type { FaultWorld } from "./faults.ts";
 import type { GrayFailures } from "./gray-failures.ts";
 import type { SimMember } from "./member.ts";
@@ -16,6 +17,9 @@ export const serviceClientName = "probe";
 
 /** How long a snapshot excuses a full log. Some plans limit the log to a few dozen entries. */
 const snapshotMsMax = 1_000;
+
+/** The inputs on a redirected write's path, if it has to wait for another write: messages, turns and disk completions. */
+const inputsPerWrite = 12;
 
 interface Recovery {
   readonly curedMs: number;
@@ -68,7 +72,7 @@ export class ServiceCheck {
     });
     if (!isSettled) return;
     // A slow disk takes at least eight ticks.
-    scheduler.after(4 * this.#plan.tickMs, () => {
+    scheduler.after(4 * this.#plan.tickMs + inputsPerWrite * burstDelayMsMax(this.#plan.cpu), () => {
       if (result === "applied") return recorder.count("fast write beside a degraded member");
       if (result === "awaits snapshot") return;
       if (this.#grayFailures.sinceMs === sinceMs && this.#grayFailures.active !== undefined)

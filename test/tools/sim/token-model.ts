@@ -155,7 +155,9 @@ function isPermitted(grants: readonly SimGrant[], sent: HttpRequestSent): boolea
 
 function needOf({ method, target, body }: HttpRequestSent): Need {
   if (target === "/v1/batch") {
-    const [first] = (body as { operations: readonly { lock?: string; semaphore?: string }[] }).operations;
+    type Operation = { op: string; lock?: string; semaphore?: string };
+    const [first] = (body as { operations: readonly Operation[] }).operations;
+    if (first?.op === "get") return { role: routeOf("get-claim").needs, name: undefined };
     return { role: "acquire", name: first?.lock ?? first?.semaphore };
   }
   const match = matchRoute(method, target.split("?")[0] ?? "");

@@ -36,6 +36,7 @@ import { Pipeline } from "./pipeline.ts";
 import { isCalm, lacksMemory, type Plan, planOf } from "./plan.ts";
 import { isQuorumOf, Recorder, Violation } from "./recorder.ts";
 import { RedisClient } from "./redis-client.ts";
+import { Releases } from "./releases.ts";
 import { createScheduler, type Scheduler } from "./scheduler.ts";
 import { serviceClientName } from "./service-check.ts";
 import { TokenModel } from "./token-model.ts";
@@ -244,6 +245,7 @@ export class World implements FaultWorld {
           clockRate: 1 + (random.next() * 2 - 1) * this.#drift,
           wallOffsetMs: random.between(-86_400_000, 86_400_000),
           isOverloaded: this.plan.isOverloaded,
+          cpu: this.plan.cpu,
           traits: this.plan.traits?.[allMembers.indexOf(id)] ?? {},
           logBytes: this.plan.logBytes,
           stateBytes: this.plan.stateBytes ?? Infinity,
@@ -323,6 +325,7 @@ export class World implements FaultWorld {
 
   #createClients(): void {
     const tokenModel = this.plan.hasTokens ? new TokenModel(this.recorder) : undefined;
+    const releases = new Releases(this.members);
     for (let i = 1; i <= this.plan.clients; i++) {
       const name = `c${i}`;
       if (tokenModel !== undefined) this.#operators.push(new TokenOperator(name, tokenModel, this));
@@ -365,6 +368,8 @@ export class World implements FaultWorld {
           thinkMs: this.plan.thinkMs,
           holdMs: this.plan.holdMs,
           impatience: this.plan.impatience,
+          restlessness: this.plan.restlessness,
+          releases,
           strays: this.plan.strays,
           several: this.plan.several,
           ownIds: this.plan.ownIds,
