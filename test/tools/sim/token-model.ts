@@ -168,11 +168,13 @@ function needOf({ method, target, body }: HttpRequestSent): Need {
 }
 
 /**
- * A batch has status 200 even if the node had no leader for any of its requests. Any other 503 shows that the
- * request was authorized, which only a member that has missed the update may do, such as a deposed leader.
+ * A batch has status 200 even if the node had no leader for any of its requests. A request also needs a slot for
+ * the confirmed read that precedes its rejection. Any other 503 shows that the request was authorized, which only
+ * a member that has missed the update may do, such as a deposed leader.
  */
 function isDecided(sent: HttpRequestSent, response: SimHttpResponse, isOutdated: boolean): boolean {
-  return resultsOf(sent, response).some(
-    ({ status, body }) => status !== 307 && body["code"] !== "no-leader" && !(isOutdated && status === 503),
-  );
+  return resultsOf(sent, response).some(({ status, body }) => {
+    const lacksSlot = body["code"] === "overloaded" && body["reason"] === "requests";
+    return status !== 307 && body["code"] !== "no-leader" && !lacksSlot && !(isOutdated && status === 503);
+  });
 }
