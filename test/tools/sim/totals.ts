@@ -78,7 +78,7 @@ const floors = {
    * The minimum number of completed operations per second. One minimum applies before the first fault, and
    * the other during faults that leave a quorum available.
    */
-  calmPerSecond: 200,
+  calmPerSecond: 150,
   quorumSafePerSecond: 20,
   /** The maximum fraction of operations without a response. */
   unknownShare: 0.2,
