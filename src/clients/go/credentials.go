@@ -5,6 +5,7 @@ import (
 	"crypto/x509"
 	"fmt"
 	"os"
+	"regexp"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -71,19 +72,46 @@ func (t *transport) readCA() (err error) {
 	if t.caFile == "" {
 		return nil
 	}
-	text, source := t.caFile, "the CA's PEM text"
+	text, source := t.caFile, "Options.CA"
+	if t.caFile == os.Getenv("HOLDFAST_CA") {
+		source = "HOLDFAST_CA"
+	}
 	if !strings.Contains(text, "-----BEGIN") {
-		source = t.caFile
 		if text, err = readText(t.caFile); err != nil {
-			return fmt.Errorf("HOLDFAST_CA: %w", err)
+			return fmt.Errorf("%s: %w", source, err)
 		}
+		source += " points to " + t.caFile + ", which"
 	}
 	roots := x509.NewCertPool()
-	if !roots.AppendCertsFromPEM([]byte(text)) {
-		return fmt.Errorf("%s contains no certificate: use the cluster's ca.crt", source)
+	if !roots.AppendCertsFromPEM([]byte(strings.Join(extractCertificates(text), ""))) {
+		return fmt.Errorf("%s contains no valid PEM certificate: use the cluster's ca.crt", source)
 	}
 	t.credentials.Lock()
 	defer t.credentials.Unlock()
 	t.roots = roots
 	return nil
+}
+
+var (
+	pemBlock   = regexp.MustCompile(`-----BEGIN ((?:TRUSTED |X509 )?CERTIFICATE)-----([^-]*)-----END ([A-Z0-9 ]+)-----`)
+	pemSpacing = regexp.MustCompile(`\\+[nr]|[ \t\n\v\f\r\x{a0}]`)
+	pemBase64  = regexp.MustCompile(`^[A-Za-z0-9+/=]+$`)
+)
+
+// extractCertificates returns each certificate as a well-formed PEM block. It does not check that it is valid X.509.
+func extractCertificates(text string) []string {
+	certificates := []string{}
+	for _, block := range pemBlock.FindAllStringSubmatch(text, -1) {
+		label, body := block[1], pemSpacing.ReplaceAllString(block[2], "")
+		// Dropping other characters too would trust a certificate that is commented out.
+		if label != block[3] || !pemBase64.MatchString(body) {
+			continue
+		}
+		var lines strings.Builder
+		for start := 0; start < len(body); start += 64 {
+			lines.WriteString(body[start:min(start+64, len(body))] + "\n")
+		}
+		certificates = append(certificates, "-----BEGIN "+label+"-----\n"+lines.String()+"-----END "+label+"-----\n")
+	}
+	return certificates
 }

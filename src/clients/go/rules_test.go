@@ -250,6 +250,9 @@ var rules = map[string]rule{
 	"reports/timeouts": ruleOf(func(given struct{ TimeoutMs int64 }) object {
 		return object{"startJobMs": startJobTimeout(milliseconds(given.TimeoutMs)).Milliseconds(), "reportMs": reportTimeout.Milliseconds()}
 	}),
+	"certificates/extract": ruleOf(func(given struct{ Text string }) object {
+		return object{"certificates": extractCertificates(given.Text)}
+	}),
 }
 
 func runTable(given givenTable) object {

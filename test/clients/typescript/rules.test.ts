@@ -34,6 +34,7 @@ import {
   stepLease,
 } from "../../../src/clients/typescript/session/lease.ts";
 import { nextOpeningStep } from "../../../src/clients/typescript/session/opening.ts";
+import { extractCertificates } from "../../../src/clients/typescript/transport/certificates.ts";
 import {
   classify,
   isNoRoute,
@@ -232,6 +233,8 @@ const rules: Readonly<Record<string, (given: never) => object>> = {
     await claims.report({ sessionId: "s", claimId }, { outcome: "failed" });
     return { startJobMs: sent[0]?.timeoutMs, reportMs: sent[1]?.timeoutMs };
   },
+
+  "certificates/extract": ({ text }: { text: string }) => ({ certificates: extractCertificates(text) }),
 };
 
 function classified({

@@ -19,7 +19,10 @@ from ._supplier import Supplier
 _CHECK_SECONDS = 1.0
 _LOAD_WAIT_SECONDS = 0.2  # How long a rejected keepalive waits for the token file.
 _FALLBACK_SECONDS = 30.0  # How long until a JWT that a node could not verify is tried again.
-_PEM = re.compile(r"-----BEGIN ([A-Z ]*CERTIFICATE)-----.*?-----END \1-----", re.DOTALL)
+_STALE = [-1]  # Matches no modification times, so the next check reads the files again.
+_BLOCK = re.compile(r"-----BEGIN ((?:TRUSTED |X509 )?CERTIFICATE)-----([^-]*)-----END \1-----")
+_SPACING = re.compile(r"\\+[nr]|[ \t\n\v\f\r\xa0]")
+_BASE64 = re.compile(r"[A-Za-z0-9+/=]+")
 
 
 class Credentials:
@@ -34,7 +37,7 @@ class Credentials:
         self._loaded: tuple[list[int], ssl.SSLContext | None, str] | None = None
         self._system_tls: ssl.SSLContext | None = None
         self._check_at = 0.0
-        self._ca_file = None if _PEM.search(str(ca)) else ca
+        self._ca_file = None if "-----BEGIN" in str(ca) else ca
         self._loading: Job[object] | None = None
         self._load_again_at = self._load_pause = 0.0  # For a load that blocks.
         self._timeout = timeout
@@ -129,17 +132,19 @@ class Credentials:
 
     def load(self) -> tuple[list[int], ssl.SSLContext | None, str]:
         try:
-            ca_file = self._ca_file
-            times = [os.stat(file).st_mtime_ns for file in (ca_file, self._token_file) if file]
+            times = [os.stat(self._token_file).st_mtime_ns] if self._token_file else []
+            if self._ca_file:
+                with contextlib.suppress(OSError, ValueError):  # Reading it reports the error.
+                    times.append(os.stat(self._ca_file).st_mtime_ns)
             if self._loaded is None or times != self._loaded[0]:
-                tls = _trusting(_read_text(ca_file) if ca_file else str(self._ca)) if self._ca else None
-                self._loaded = times, tls, self._read_token()
+                tls, is_current = self._read_ca()
+                self._loaded = times if is_current else _STALE, tls, self._read_token()
             self._check_at = time.monotonic() + _CHECK_SECONDS
         except (OSError, ValueError) as error:
             reraise_if_from_handler(error)
             # The file may be half written. The next request tries again.
             if self._loaded is None:
-                text = f"HOLDFAST_CA, HOLDFAST_TOKEN or HOLDFAST_TOKEN_FILE: {error}"
+                text = f"HOLDFAST_TOKEN or HOLDFAST_TOKEN_FILE: {error}"
                 raise HoldfastError("setup", text) from None
         return self._loaded
 
@@ -149,6 +154,22 @@ class Credentials:
         if self._loaded is not None:  # The fallback if the files are no longer readable.
             copy._loaded = [], self._loaded[1], self._loaded[2]
         return copy
+
+    def _read_ca(self) -> tuple[ssl.SSLContext | None, bool]:
+        """Returns the last context and false while the CA is unreadable, so the token can still rotate."""
+        if not self._ca:
+            return None, True
+        try:
+            return _trusting(_read_text(self._ca_file) if self._ca_file else str(self._ca)), True
+        except (OSError, ValueError) as error:
+            reraise_if_from_handler(error)
+            if self._loaded is not None:
+                return self._loaded[1], False
+            source = "HOLDFAST_CA" if self._ca == os.environ.get("HOLDFAST_CA") else "the `ca` argument"
+            if self._ca_file:
+                source += f" points to {self._ca_file}, which"
+            problem = f"cannot be read: {error}" if isinstance(error, OSError) else error
+            raise HoldfastError("setup", f"{source} {problem}") from None
 
     def _read_token(self) -> str:
         if self._token_file:
@@ -176,7 +197,22 @@ def _read_text(path: str | os.PathLike[str]) -> str:
 
 
 def _trusting(text: str) -> ssl.SSLContext:
-    certificates = "\n".join(match.group() for match in _PEM.finditer(text))
+    certificates = "".join(extract_certificates(text))
     if not certificates:
-        raise ValueError("the CA contains no certificate: use the cluster's ca.crt")
-    return ssl.create_default_context(cadata=certificates)
+        raise ValueError("contains no valid PEM certificate: use the cluster's ca.crt")
+    try:
+        return ssl.create_default_context(cadata=certificates)
+    except ssl.SSLError as error:
+        raise ValueError(f"contains an invalid certificate ({error}): use the cluster's ca.crt") from None
+
+
+def extract_certificates(text: str) -> list[str]:
+    """Returns each certificate as a well-formed PEM block. Does not check that it is valid X.509."""
+    certificates = []
+    for label, content in _BLOCK.findall(text):
+        body = _SPACING.sub("", content)
+        # Dropping other characters too would trust a certificate that is commented out.
+        if _BASE64.fullmatch(body):
+            lines = "".join(body[start : start + 64] + "\n" for start in range(0, len(body), 64))
+            certificates.append(f"-----BEGIN {label}-----\n{lines}-----END {label}-----\n")
+    return certificates

@@ -18,6 +18,7 @@ from holdfast._backoff import (
 from holdfast._claims import Claim
 from holdfast._classify import classify
 from holdfast._clock import advance
+from holdfast._credentials import extract_certificates
 from holdfast._hedges import hedge_seconds, next_hedge, retry_seconds
 from holdfast._http import Response
 from holdfast._lapse import RenewalHistory
@@ -232,3 +233,8 @@ def run_delivery(given):
 @rule("reports/timeouts")
 def run_timeouts(given):
     return {"startJobMs": ms(start_job_seconds(given["timeoutMs"] / 1000)), "reportMs": ms(REPORT_SECONDS)}
+
+
+@rule("certificates/extract")
+def run_extract(given):
+    return {"certificates": extract_certificates(given["text"])}

@@ -4,11 +4,14 @@
  * the environment. Files are reloaded when they change, because a process may outlive its certificates and
  * tokens.
  */
+import { X509Certificate } from "node:crypto";
+import { extractCertificates } from "./certificates.ts";
 import { contentOf, reloadFile } from "./credential-files.ts";
 import type { ClientHttpResponse } from "./http-types.ts";
 import { TokenFallback } from "./token-fallback.ts";
 
-const marker = "-----BEGIN CERTIFICATE-----";
+/** The last result for each CA, because every request needs it and parsing is slow. */
+const loadedCas = new Map<string, { readonly text: string; readonly pem: string }>();
 
 /** A token that an application's function supplies. */
 export interface TokenSource {
@@ -38,12 +41,29 @@ export async function reloadToken(given: string | TokenSource | undefined): Prom
  * an Error that suggests a fix.
  */
 function loadCa(given: string, source: string): string {
-  if (given.includes(marker)) return given;
-  return contentOf(given, source, validateCa);
+  const text = given.includes("-----BEGIN") ? given : contentOf(given, source, validateCa);
+  const loaded = loadedCas.get(given);
+  if (loaded?.text === text) return loaded.pem;
+  // Node.js silently ignores a block that it cannot parse, and all blocks after it.
+  const pem = extractCertificates(text).filter(isX509).join("");
+  if (pem === "") throw new Error(`${source} ${noCertificate}`);
+  loadedCas.set(given, { text, pem });
+  return pem;
 }
 
+const noCertificate = "contains no valid PEM certificate: use the cluster's ca.crt";
+
 function validateCa(text: string): string | undefined {
-  return text.includes(marker) ? undefined : "contains no PEM certificate: use the cluster's ca.crt";
+  return extractCertificates(text).some(isX509) ? undefined : noCertificate;
+}
+
+function isX509(pem: string): boolean {
+  try {
+    new X509Certificate(pem);
+    return true;
+  } catch {
+    return false;
+  }
 }
 
 /**

@@ -1,8 +1,10 @@
 import { execFileSync } from "node:child_process";
+import { X509Certificate } from "node:crypto";
 import { mkdtempSync, rmSync, utimesSync, writeFileSync } from "node:fs";
 import { writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { rootCertificates } from "node:tls";
 import { afterEach, beforeEach, expect, it, vi } from "vitest";
 import {
   caFor,
@@ -11,6 +13,11 @@ import {
   tokenFor,
 } from "../../../../src/clients/typescript/transport/credentials.ts";
 import { createHoldfast } from "../../../../src/index.ts";
+
+const [older = "", newer = ""] = rootCertificates
+  .slice(0, 2)
+  .map((pem) => new X509Certificate(pem).toString());
+const notX509 = "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n";
 
 let directory = "";
 
@@ -77,7 +84,6 @@ it("the previous token stays in use while the token file is being rewritten", as
 
 it("the previous CA stays in use while its file blocks", async () => {
   const file = join(directory, "ca.crt");
-  const [older, newer] = ["-----BEGIN CERTIFICATE-----\nA", "-----BEGIN CERTIFICATE-----\nB"];
   writeFileSync(file, older);
   utimesSync(file, 1, 1);
   caFor(file);
@@ -97,4 +103,32 @@ it("a missing or invalid CA file is reported immediately", () => {
 
   writeFileSync(join(directory, "ca.crt"), "no certificate");
   expect(() => createHoldfast()).toThrow("use the cluster's ca.crt");
+});
+
+it.each([
+  ["truncated", older.slice(0, 200)],
+  ["not X.509", notX509],
+  ["a private key", notX509.replaceAll("CERTIFICATE", "PRIVATE KEY")],
+])("a CA that is %s is reported with its source, and never replaces a valid one", async (_, text) => {
+  const problem = "contains no valid PEM certificate: use the cluster's ca.crt";
+  const file = join(directory, "ca.crt");
+  writeFileSync(file, text);
+  vi.stubEnv("HOLDFAST_CA", text);
+
+  expect(() => createHoldfast()).toThrow(new Error(`HOLDFAST_CA ${problem}`));
+  expect(() => createHoldfast({ ca: text })).toThrow(new Error(`the \`ca\` option ${problem}`));
+  expect(() => createHoldfast({ ca: file })).toThrow(`${file}, which ${problem}`);
+
+  writeFileSync(file, older);
+  utimesSync(file, 1, 1);
+  caFor(file);
+  writeFileSync(file, text);
+  await reloadCa(file);
+  expect(caFor(file)).toBe(older);
+});
+
+it("a bundle keeps its valid certificates, including OpenSSL's trusted ones", () => {
+  const trusted = newer.replaceAll(" CERTIFICATE", " TRUSTED CERTIFICATE");
+
+  expect(caFor(older + notX509 + trusted)).toBe(older + trusted);
 });

@@ -25,7 +25,9 @@ import javax.net.ssl.X509TrustManager;
 /** Trusts the CAs in PEM text or a file, or else the system's. Every handshake reads the file, so it can be rotated. */
 final class TrustedCa implements X509TrustManager {
   private static final Pattern PEM_BLOCK =
-      Pattern.compile("-----BEGIN CERTIFICATE-----([^-]*)-----END CERTIFICATE-----");
+      Pattern.compile("-----BEGIN ((?:TRUSTED |X509 )?CERTIFICATE)-----([^-]*)-----END \\1-----");
+  private static final Pattern SPACING = Pattern.compile("\\\\+[nr]|[\\s\\xa0]");
+  private static final Pattern BASE64 = Pattern.compile("[A-Za-z0-9+/=]+");
 
   private final Path file;
   private final String pem;
@@ -108,12 +110,39 @@ final class TrustedCa implements X509TrustManager {
     return store;
   }
 
-  /** Decodes the PEM blocks, and ignores the text around them. Content without any may be DER or PKCS #7. */
+  /** Returns what the JDK should parse. Content without a PEM certificate may be DER or PKCS #7. */
   private static List<byte[]> blocksOf(byte[] content) {
+    String text = TextFile.decode(content);
     List<byte[]> blocks = new ArrayList<>();
-    for (Matcher block = PEM_BLOCK.matcher(TextFile.decode(content)); block.find(); ) {
-      blocks.add(Base64.getMimeDecoder().decode(block.group(1)));
+    for (String certificate : extractCertificates(text)) {
+      // The JDK cannot apply the trust settings in OpenSSL's other blocks.
+      if (certificate.startsWith("-----BEGIN CERTIFICATE")) {
+        blocks.add(certificate.getBytes(UTF_8));
+      }
+    }
+    if (blocks.isEmpty()) {
+      // Only this library accepts stray characters in a block, such as quotes around each line.
+      for (Matcher block = PEM_BLOCK.matcher(text); block.find(); ) {
+        if (block.group(1).equals("CERTIFICATE")) {
+          blocks.add(Base64.getMimeDecoder().decode(block.group(2)));
+        }
+      }
     }
     return blocks.isEmpty() ? List.of(content) : blocks;
+  }
+
+  /** Returns each certificate as a well-formed PEM block. Does not check that it is valid X.509. */
+  static List<String> extractCertificates(String text) {
+    List<String> certificates = new ArrayList<>();
+    for (Matcher block = PEM_BLOCK.matcher(text); block.find(); ) {
+      String label = block.group(1);
+      String body = SPACING.matcher(block.group(2)).replaceAll("");
+      // Dropping other characters too would trust a certificate that is commented out.
+      if (BASE64.matcher(body).matches()) {
+        String lines = body.replaceAll(".{1,64}", "$0\n");
+        certificates.add("-----BEGIN " + label + "-----\n" + lines + "-----END " + label + "-----\n");
+      }
+    }
+    return certificates;
   }
 }

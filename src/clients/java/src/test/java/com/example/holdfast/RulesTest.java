@@ -45,7 +45,9 @@ public final class RulesTest {
       rule("outcomes/work", RulesTest::work),
       rule("outcomes/term", RulesTest::term),
       rule("reports/delivery", RulesTest::delivery),
-      rule("reports/timeouts", RulesTest::timeouts));
+      rule("reports/timeouts", RulesTest::timeouts),
+      rule("certificates/extract",
+          given -> Map.of("certificates", TrustedCa.extractCertificates(given.string("text")))));
 
   private final Rule rule;
   private final Json each;

@@ -1,0 +1,32 @@
+package com.example.holdfast;
+
+import static org.junit.Assert.assertThrows;
+import static org.junit.Assert.assertTrue;
+
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.List;
+import org.junit.Rule;
+import org.junit.Test;
+import org.junit.rules.TemporaryFolder;
+
+/** Tests how an unreadable CA is reported. It needs no cluster. */
+public final class TrustedCaTest {
+  private static final String NOT_X509 = "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n";
+
+  @Rule public final TemporaryFolder folder = new TemporaryFolder();
+
+  @Test
+  public void namesTheFileOfAnUnreadableCa() throws IOException {
+    Path file = folder.newFile().toPath();
+    String key = NOT_X509.replace("CERTIFICATE", "PRIVATE KEY");
+    for (String text : List.of("", NOT_X509, NOT_X509.substring(0, 32), key)) {
+      Files.writeString(file, text);
+
+      Exception error = assertThrows(IllegalArgumentException.class, () -> Holdfast.builder().ca(file).build());
+
+      assertTrue(error.getMessage(), error.getMessage().startsWith("Cannot read the CA file " + file));
+    }
+  }
+}
