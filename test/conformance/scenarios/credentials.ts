@@ -1,6 +1,7 @@
 /** Tokens and CAs: every client reads them alike, and sends a token in plaintext only when told to. */
 import { appendFileSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { rootCertificates } from "node:tls";
 import { expect } from "vitest";
 import { Cluster, holdfast } from "../../support/cluster.ts";
 import { claimsAt, issuerConfig, Signer } from "../../support/jwt.ts";
@@ -98,6 +99,15 @@ const inputs: Readonly<Record<string, Inputs>> = {
   "PEM text": { endpoints: (url) => `${overTls(url)}/v1/` },
 };
 
+/** What environment files, shells and templates do to PEM text. */
+const caForms: Readonly<Record<string, (pem: string) => string>> = {
+  escaped: (pem) => pem.replaceAll("\n", "\\n"),
+  "escaped-crlf": (pem) => pem.replaceAll("\n", "\\r\\n"),
+  spaces: (pem) => pem.replaceAll("\n", " "),
+  indented: (pem) => pem.replace(/^/gm, "    "),
+  joined: (pem) => `${rootCertificates[0]?.trim()}${pem}`,
+};
+
 export const credentials: readonly Scenario[] = [
   {
     title: "connects over TLS with its token's permissions, and picks up a rotated token",
@@ -137,6 +147,25 @@ export const credentials: readonly Scenario[] = [
         expect(await client.request(scene.name(name)).reply, name).toHaveProperty("fence");
         expect(proxy.hasSeenToken, "a token in plaintext").toBe(false);
         client.signal("SIGKILL");
+      }
+    },
+  },
+  {
+    title: "reads a CA whose line breaks were changed, as text and from a file",
+    needs: ["tls"],
+    cluster: startSecuredCluster,
+    async run(scene) {
+      for (const [form, reformat] of Object.entries(caForms)) {
+        const text = reformat(readFileSync(caOf(scene), "utf8"));
+        const file = join(scene.cluster.directory, `${form}.crt`);
+        writeFileSync(file, text);
+        for (const [source, ca] of Object.entries({ text, file })) {
+          const name = scene.name(`${form}-${source}`);
+          const { client } = await scene.client({ environment: { HOLDFAST_CA: ca }, spell: overTls });
+
+          expect(await client.request(name).reply, name).toHaveProperty("fence");
+          client.signal("SIGKILL");
+        }
       }
     },
   },
