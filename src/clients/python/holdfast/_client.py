@@ -39,7 +39,7 @@ from ._errors import HoldfastError, Json, lost_earlier_error, rejection_error
 from ._events import CallEvent, FailedWait, Hook, Hooks, SessionState
 from ._fork import PerProcess
 from ._health import Health, check_health
-from ._hold import Hold, enclosing_blocks, registry
+from ._hold import Hold, enclosing_blocks, forget_holds, registry
 from ._lock import Lock
 from ._nodes import Nodes
 from ._once import Job, OnceResult, Schedule
@@ -415,6 +415,7 @@ class Holdfast:
         for runtime in runtimes:
             wait_until(functools.partial(runtime.is_used_only_by, is_own), deadline)
             runtime.finish_closing()
+        forget_holds(lifecycle)
         self._nodes.close()
 
     def __enter__(self) -> Holdfast:

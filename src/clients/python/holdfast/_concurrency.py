@@ -169,3 +169,4 @@ class Workers:
                     return
                 job = self._jobs.popleft()
             job.run()
+            del job  # An idle thread must not retain a closed client.

@@ -43,6 +43,13 @@ def enclosing_blocks(lifecycle: Lifecycle | None = None) -> list[Hold]:
     return [hold for hold in holds if lifecycle is None or hold._lifecycle is lifecycle]
 
 
+def forget_holds(lifecycle: Lifecycle) -> None:
+    """Removes a closed client's idle holds from the registry."""
+    for hold in [hold for holds in list(registry.get().holds.values()) for hold in holds]:
+        if hold._lifecycle is lifecycle:
+            hold._maybe_forget()
+
+
 class Revocation(NamedTuple):
     """An operator's pending revoke."""
 
@@ -333,6 +340,17 @@ class Hold:
             self._runtime.overdue.discard(self)
         if self._owner is not None:
             self._owner.suspend(self)
+
+    def _maybe_forget(self) -> None:
+        """Keeps the registry from retaining a closed client. The hold can still be released."""
+        runtime, caller, grant = self._runtime, self._caller, self._grant
+        if runtime is None or caller is None or grant is None or not runtime.lifecycle.closed.is_set():
+            return
+        is_in_use = self._interrupt is not None or self._blocks > 0
+        # `release_holds` must find these at exit: one keeps its session open, and the other outlives it.
+        needs_release = self in runtime.overdue or (grant.claim.is_own and self._session.name is not None)
+        if not (is_in_use or needs_release):
+            registry.get().remove(caller, self)
 
     def _outcome_after(self, error_type: object) -> Json | None:
         """Returns what the end of the hold's outermost `with` block reports, if anything."""

@@ -50,10 +50,9 @@ class Lock:
 
     @property
     def _live_hold(self) -> Hold | None:
-        own = [
-            hold for hold in registry.get().of(current_caller()) if hold._state is self._state and hold.fence
-        ]
-        return own[-1] if own else next((hold for hold in list(self._state.holds) if hold.fence), None)
+        caller, holds = current_caller(), [hold for hold in list(self._state.holds) if hold.fence]
+        own = [hold for hold in holds if hold._caller == caller]
+        return own[-1] if own else next(iter(holds), None)
 
     @property
     def _hold(self) -> Hold:
@@ -276,6 +275,7 @@ class _Call:
             with registry.get().mutex:
                 self._lock._state.unpaired.append(self._hold)
         self._hold._interrupt, self._hold._enclosing = None, []
+        self._hold._maybe_forget()  # A concurrent `close` has skipped it.
         return self._hold
 
     def cancel(self, error: BaseException) -> bool:

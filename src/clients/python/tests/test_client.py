@@ -16,6 +16,7 @@ import sys
 import threading
 import time
 import warnings
+import weakref
 from concurrent.futures import ThreadPoolExecutor
 from datetime import timedelta
 
@@ -217,6 +218,28 @@ def test_abandoned_generator():
     next(suspended())
     gc.collect()
     assert view(A)["state"] == "free"
+
+
+def test_closed_client_is_freed() -> None:
+    """is garbage collected after a close with an unreleased hold"""
+    client = Holdfast()
+    references = weakref.ref(client.lock(A).acquire()), weakref.ref(client._nodes)
+    client.close()
+    del client
+    until(lambda: gc.collect() >= 0 and all(each() is None for each in references))
+
+
+def test_hold_outlives_closed_client() -> None:
+    """keeps each thread's own hold of a lock after a close"""
+    client = Holdfast()
+    lock = client.lock(A, shared=True)
+    with ThreadPoolExecutor(1) as pool:
+        first = pool.submit(lock.acquire).result()
+        second = lock.acquire()
+        client.close()
+        assert (pool.submit(lambda: lock.lost).result(), lock.lost) == (first.lost, second.lost)
+    with raises(LockLost):
+        lock.release()
 
 
 async def test_async_api():
