@@ -17,6 +17,8 @@ const (
 	reconnectPause = 10 * time.Second
 	// Without a quiet moment, the second connection opens within the default TTL, and the third within a minute.
 	secondWithin, thirdWithin = 15 * time.Second, 45 * time.Second
+	// freeRotations need no pause, because two of five nodes may be sick.
+	freeRotations = 2
 )
 
 // addressState is the result of an address's latest try, best first.
@@ -34,14 +36,28 @@ type address struct {
 	url       string
 	state     addressState
 	isTrusted bool   // It is configured, or a node of this cluster has responded there.
+	isShared  bool   // It may lead to several nodes, like a host name or a load balancer.
 	node      string // The ID of the node that last responded there, or that advertises it.
 	term      int64  // Of its last success.
 	turn      int64  // Higher if a keepalive went there more recently.
 	failedAt  time.Time
+	rotations int // Since its last success.
+	rotateAt  time.Time
 	activity
 }
 
 func (a *address) isOpen() bool { return a.state <= stateRejecting }
+
+// mayRotate follows a response without a leader, and reports whether a new connection should look for another node. Without a quorum, all
+// nodes respond like that, so the pauses grow.
+func (a *address) mayRotate(now time.Time) bool {
+	if !a.isShared || a.rotations >= freeRotations && now.Before(a.rotateAt) {
+		return false
+	}
+	a.rotations++
+	a.rotateAt = now.Add(min(slowAfter<<min(a.rotations, 16), reconnectPause))
+	return true
+}
 
 // addressTable is guarded by the mutex of nodes.
 type addressTable struct {
@@ -54,6 +70,8 @@ type addressTable struct {
 	calmAt  time.Time     // Until then, a prompt response does not count as a quiet moment.
 	growAt  time.Time
 	turn    int64
+
+	wasQuiet bool // The cluster was quiet when it last served a request. A slow try then suggests a sick node.
 }
 
 // at adds the address if it is new.
@@ -61,13 +79,13 @@ func (t *addressTable) at(url string) *address {
 	if i := slices.IndexFunc(t.all, func(a *address) bool { return a.url == url }); i >= 0 {
 		return t.all[i]
 	}
-	t.all = append(t.all, &address{url: url, state: stateUnused})
+	t.all = append(t.all, &address{url: url, state: stateUnused, isShared: true})
 	return t.all[len(t.all)-1]
 }
 
 // recordSuccess takes the leader's ID if the response shows it.
 func (t *addressTable) recordSuccess(a *address, term int64, leader string) {
-	a.state, a.term = stateUp, term
+	a.state, a.term, a.rotations = stateUp, term, 0
 	if term > t.term || term == t.term && leader != "" {
 		t.term, t.leader = term, leader
 	}
@@ -83,6 +101,12 @@ func (t *addressTable) recordLatency(latency time.Duration, isServed bool, now t
 	if calmAt := now.Add(min(10*max(latency, slowAfter), reconnectPause)); !t.isQuiet && calmAt.After(t.calmAt) {
 		t.calmAt = calmAt
 	}
+}
+
+// recordLoad follows recordLatency after a final response or `overloaded`, but not after a sick node's error. A prompt keepalive or query
+// cannot show that an overload has ended.
+func (t *addressTable) recordLoad(isBackground bool, now time.Time) {
+	t.wasQuiet = t.isQuiet && (t.wasQuiet || !isBackground || !now.Before(t.calmAt))
 }
 
 // ranked returns the matching addresses, best first. One that was last used in an earlier term may be the dead leader.

@@ -23,8 +23,8 @@ func requestedPause(failure response, failingFor time.Duration) time.Duration {
 }
 
 // mayFailFast reports whether refused connections may end a request before its timeout. See outages.json.
-func mayFailFast(hasResponded, hasTimeout, hasListener bool) bool {
-	return !hasResponded && !hasTimeout && !hasListener
+func mayFailFast(hasEndpoints, hasResponded, hasTimeout, hasListener bool) bool {
+	return !hasEndpoints && !hasResponded && !hasTimeout && !hasListener
 }
 
 func backoffCeiling(elapsed time.Duration) time.Duration {

@@ -22,7 +22,8 @@ type connection struct {
 	net.Conn
 	owner  *connections
 	origin string
-	users  int // The next request may get it just before the last one has returned.
+	host   string // As it was dialed, with the port.
+	users  int    // The next request may get it just before the last one has returned.
 	usedAt time.Time
 }
 
@@ -33,6 +34,7 @@ type demand struct {
 	wanted                   context.Context // Ends if the request fails. After a success, a handshake in flight completes for the next one.
 	abandon                  context.CancelFunc
 	onUnreached, onConnected func()
+	route                    *route
 
 	mutex     sync.Mutex
 	connected chan struct{} // Renewed if net/http retries on another connection.
@@ -64,6 +66,7 @@ func (all *connections) roundTrip(pool *http.Transport, message *http.Request, d
 			}
 			used = info.Conn.(*connection)
 			used.addUsers(1)
+			d.route.connection.Store(used)
 			d.onConnected()
 			close(d.nextConnection())
 		},
@@ -81,8 +84,8 @@ func (all *connections) roundTrip(pool *http.Transport, message *http.Request, d
 }
 
 // track returns a connection whose only user is the dial.
-func (all *connections) track(conn net.Conn, origin string) *connection {
-	c := &connection{Conn: conn, owner: all, origin: origin, users: 1}
+func (all *connections) track(conn net.Conn, origin, host string) *connection {
+	c := &connection{Conn: conn, owner: all, origin: origin, host: host, users: 1}
 	all.mutex.Lock()
 	defer all.mutex.Unlock()
 	all.open[c] = struct{}{}

@@ -2,20 +2,49 @@ package holdfast
 
 import (
 	"context"
-	"errors"
 	"net"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"syscall"
 	"time"
 )
 
-// lookupTimeout limits a lookup if the host's last address is known.
-const lookupTimeout = time.Second
+const (
+	// lookupTimeout limits a lookup if the host's last address is known.
+	lookupTimeout = time.Second
+	// nextAddressAfter limits the dial of each IP address but the last. It is the least that net.Dialer allows one.
+	nextAddressAfter = 2 * time.Second
+)
 
-// dialer remembers the address at which it last reached each host, so that a DNS outage does not prevent a new connection.
+// dialer chooses among the IP addresses of a host, which may belong to different nodes. It remembers where it last reached each host, so that a
+// DNS outage does not prevent a new connection.
 type dialer struct {
 	reached sync.Map
+
+	mutex   sync.Mutex
+	demoted map[string][]string // For each host, its IP addresses that have failed, the latest last. All have their ports.
+}
+
+func (d *dialer) demote(host, ip string) {
+	d.mutex.Lock()
+	defer d.mutex.Unlock()
+	if d.demoted == nil {
+		d.demoted = map[string][]string{}
+	}
+	d.demoted[host] = append(filter(d.demoted[host], func(each string) bool { return each != ip }), ip)
+}
+
+// reorder moves the demoted IP addresses to the end. It returns nil if there are none.
+func (d *dialer) reorder(host string, ips []string) []string {
+	d.mutex.Lock()
+	defer d.mutex.Unlock()
+	demoted := filter(d.demoted[host], func(each string) bool { return slices.Contains(ips, each) })
+	if len(demoted) == 0 {
+		return nil
+	}
+	d.demoted[host] = demoted
+	return append(filter(ips, func(each string) bool { return !slices.Contains(demoted, each) }), demoted...)
 }
 
 // dial calls onUnreached if the TCP connection is slow to open.
@@ -31,23 +60,47 @@ func (d *dialer) dial(ctx context.Context, network, address string, onUnreached 
 		})
 		return nil
 	}}
-	if last, ok := d.reached.Load(address); ok && !resolves(ctx, address) {
-		conn, err := standard.DialContext(ctx, network, last.(string))
-		if err == nil || errors.Is(err, context.Canceled) {
+	targets := d.targets(ctx, address)
+	for i := 0; ; i++ {
+		isLast := i == len(targets)-1
+		if standard.Timeout = attemptTimeout; !isLast {
+			standard.Timeout = nextAddressAfter
+		}
+		conn, err := standard.DialContext(ctx, network, targets[i])
+		if err == nil {
+			d.reached.Store(address, conn.RemoteAddr().String())
+		}
+		if err == nil || isLast || ctx.Err() != nil {
 			return conn, err
 		}
+		d.demote(address, targets[i])
 	}
-	conn, err := standard.DialContext(ctx, network, address)
-	if err == nil {
-		d.reached.Store(address, conn.RemoteAddr().String())
-	}
-	return conn, err
 }
 
-func resolves(ctx context.Context, address string) bool {
+// targets returns what to dial, in order. Until an IP address has been demoted, net.Dialer resolves the name, because it races IPv4 and IPv6.
+func (d *dialer) targets(ctx context.Context, address string) []string {
+	last, ok := d.reached.Load(address)
+	if !ok {
+		return []string{address}
+	}
+	ips, err := resolve(ctx, address)
+	if err != nil {
+		return []string{last.(string), address}
+	}
+	if ordered := d.reorder(address, ips); ordered != nil {
+		return ordered
+	}
+	return []string{address}
+}
+
+func resolve(ctx context.Context, address string) ([]string, error) {
 	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
-	host, _, _ := net.SplitHostPort(address)
-	_, err := net.DefaultResolver.LookupHost(ctx, host)
-	return err == nil
+	host, port, _ := net.SplitHostPort(address)
+	found, err := net.DefaultResolver.LookupHost(ctx, host)
+	var ips []string
+	for _, ip := range found {
+		ips = append(ips, net.JoinHostPort(ip, port))
+	}
+	return ips, err
 }

@@ -56,11 +56,26 @@ func (n *nodes) connect(isUrgent bool, matches func(*address) bool) {
 	if n.respondedAt.IsZero() { // Two of five nodes may hang, and two full waits would use up a new client's timeout.
 		share = 0.5
 	}
-	if slices.ContainsFunc(n.table.all, func(a *address) bool { return isBusy(a) && a.state == stateUnused && !a.query.hasUsed(share) }) {
-		return
+	for _, a := range n.table.all {
+		switch {
+		case !isBusy(a) || a.state != stateUnused:
+		case isUrgent && n.table.wasQuiet && time.Since(a.query.sent) >= slowAfter:
+			n.recordFailure(a, stateSilent, errNoResponse)
+		case !a.query.hasUsed(share):
+			return
+		}
 	}
 	if a := n.table.nextToOpen(time.Now(), isUrgent, func(a *address) bool { return !isBusy(a) && matches(a) }); a != nil {
 		n.query(a)
+	}
+}
+
+// queryUntrusted is for a lease in danger, whose queries must not wait for each other.
+func (n *nodes) queryUntrusted() {
+	for _, a := range n.table.all {
+		if !a.isTrusted {
+			n.query(a)
+		}
 	}
 }
 
@@ -90,6 +105,10 @@ func (n *nodes) adoptMembers(view clusterView) {
 		if origin := view.Members[i].origin(); origin != "" && (allowsPlain || isTLS(origin)) {
 			known, n.table.at(origin).node = append(known, origin), view.Members[i].ID
 		}
+	}
+	for _, a := range n.table.all {
+		advertisers := filter(view.Members, func(m memberView) bool { return m.origin() == a.url })
+		a.isShared = len(view.Members) > 1 && len(advertisers) != 1
 	}
 	// A gateway may have redirected to an address that no member advertises.
 	n.table.all = filter(n.table.all, func(a *address) bool { return slices.Contains(known, a.url) || a.state == stateUp || len(a.short) > 0 })

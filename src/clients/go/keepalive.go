@@ -48,10 +48,12 @@ func (n *nodes) hedge(session context.Context, c *call, overdueAfter time.Durati
 		if t := each.try; t != nil && !t.isOver {
 			if ages[i] = time.Since(t.sent); ages[i] >= overdueAfter {
 				overdue = append(overdue, t.address)
-				n.recordFailure(t.address, stateSilent, errNoResponse)
-				n.connections.closeIdle(t.address.url, t.sent)
+				n.recordSilence(t, errNoResponse)
 			}
 		}
+	}
+	if !slices.ContainsFunc(n.table.candidates(true), func(a *address) bool { return !slices.Contains(c.tried, a) }) {
+		n.queryUntrusted()
 	}
 	if i, ok := nextHedge(ages, time.Since(c.respondedAt)); ok {
 		if i < len(c.hedges) {

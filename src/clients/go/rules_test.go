@@ -100,6 +100,47 @@ var rules = map[string]rule{
 
 	"addresses/table": ruleOf(runTable),
 
+	"resends/request": ruleOf(func(given struct {
+		Method, Path string
+		Body         object
+		PollMs       int64
+	}) object {
+		return object{"mayResend": request{method: given.Method, path: given.Path, body: given.Body, held: milliseconds(given.PollMs)}.mayResend()}
+	}),
+	"resends/quiet": ruleOf(func(given struct {
+		Responses []struct {
+			Result       string
+			Ms, AtMs     int64
+			IsBackground bool
+		}
+	}) object {
+		var table addressTable
+		for _, each := range given.Responses {
+			now := time.UnixMilli(each.AtMs)
+			if table.recordLatency(milliseconds(each.Ms), each.Result == "final", now); each.Result != "retryable" {
+				table.recordLoad(each.IsBackground, now)
+			}
+		}
+		return object{"wasQuiet": table.wasQuiet}
+	}),
+	"resends/rotation": ruleOf(func(given struct {
+		IsShared bool
+		AtMs     []*int64
+	}) object {
+		table, a, rotates := addressTable{}, &address{isShared: given.IsShared}, []bool{}
+		for _, ms := range given.AtMs {
+			if ms == nil {
+				table.recordSuccess(a, 1, "")
+			} else {
+				rotates = append(rotates, a.mayRotate(time.UnixMilli(*ms)))
+			}
+		}
+		return object{"rotates": rotates}
+	}),
+	"resends/limits": ruleOf(func(struct{}) object {
+		return object{"resendAfterMs": resendAfter.Milliseconds(), "openTriesMax": openTriesMax}
+	}),
+
 	"keepalives/pause": ruleOf(func(given struct{ LeftMs int64 }) object {
 		return object{"pauseMs": hedgePause(milliseconds(given.LeftMs)).Milliseconds()}
 	}),
@@ -223,8 +264,8 @@ var rules = map[string]rule{
 		return object{"isMixed": s.mismatch() != nil}
 	}),
 
-	"outages/fail-fast": ruleOf(func(given struct{ HasResponded, HasTimeout, HasListener bool }) object {
-		return object{"mayFailFast": mayFailFast(given.HasResponded, given.HasTimeout, given.HasListener)}
+	"outages/fail-fast": ruleOf(func(given struct{ HasEndpoints, HasResponded, HasTimeout, HasListener bool }) object {
+		return object{"mayFailFast": mayFailFast(given.HasEndpoints, given.HasResponded, given.HasTimeout, given.HasListener)}
 	}),
 
 	"outcomes/work": ruleOf(func(given givenWork) object {

@@ -26,25 +26,37 @@ type activity struct {
 	isWatched        bool
 }
 
-// The mutex of nodes guards a try's last five fields.
+// The mutex of nodes guards a try's last seven fields.
 type try struct {
 	request
 	address *address
 	sent    time.Time
 	done    chan struct{}
 	abandon context.CancelCauseFunc // Set if the failover watch covers it.
+	leave   func() bool             // Set if its request may be resent. Returns false if that has too many tries in flight.
+	route   route
+
+	isImpatient bool   // It is a call's short try in a cluster that was quiet, and so overdue after resendAfter.
+	node        string // The one that it probably reaches.
 
 	overdueAt   time.Time
 	term        int64 // With leader, what the client knew last.
 	leader      string
 	isUnreached bool // It has waited for slowAfter for the address's first TCP connection.
 	isOver      bool
+	isLeft      bool // It stays open, but its request has moved on.
+	hasRotated  bool // Its response had no leader, and the next try at its address gets a new connection.
 }
 
 // newTry requires the mutex.
 func (n *nodes) newTry(a *address, r request) *try {
 	t := &try{request: r, address: a, sent: time.Now(), done: make(chan struct{}), term: n.table.term, leader: n.table.leader}
-	t.overdueAt = t.sent.Add(r.held + min(r.timeout/2, overdueMax))
+	t.isImpatient, t.node = n.table.wasQuiet && r.held == 0 && !r.isBackground(), a.node
+	patience := overdueMax
+	if t.isImpatient {
+		patience = resendAfter
+	}
+	t.overdueAt = t.sent.Add(r.held + min(r.timeout/2, patience))
 	return t
 }
 
@@ -63,7 +75,7 @@ func (n *nodes) exchange(ctx context.Context, t *try, timeout time.Duration) (re
 	}
 	for result.verdict = noRoute; result.verdict == noRoute; {
 		n.mutex.Lock()
-		d, cluster := destination{base: t.address.url, onUnreached: func() { n.recordUnreached(t) }}, n.cluster
+		d, cluster := destination{base: t.address.url, route: &t.route, onUnreached: func() { n.recordUnreached(t) }}, n.cluster
 		if t.address.ignoresPrefix {
 			d.base, _ = addressOf(d.base)
 		}
@@ -95,7 +107,7 @@ func (n *nodes) beginTry(t *try, timeout time.Duration) (ahead *try, wait time.D
 			ahead = other
 		}
 	}
-	if t.held == 0 {
+	if t.held == 0 && !t.isLeft {
 		a.short = append(a.short, t)
 	}
 	return ahead, n.table.turnWait(timeout)
@@ -104,16 +116,22 @@ func (n *nodes) beginTry(t *try, timeout time.Duration) (ahead *try, wait time.D
 func (n *nodes) endTry(t *try) {
 	n.mutex.Lock()
 	defer n.mutex.Unlock()
-	a, isThis := t.address, func(each *try) bool { return each == t }
-	a.short, a.slow, t.isOver = slices.DeleteFunc(a.short, isThis), slices.DeleteFunc(a.slow, isThis), true
+	t.unlist()
+	t.isOver = true
 	close(t.done)
+}
+
+// unlist requires the mutex.
+func (t *try) unlist() {
+	a, isThis := t.address, func(each *try) bool { return each == t }
+	a.short, a.slow = slices.DeleteFunc(a.short, isThis), slices.DeleteFunc(a.slow, isThis)
 }
 
 func (n *nodes) recordUnreached(t *try) {
 	n.mutex.Lock()
 	defer n.mutex.Unlock()
 	t.isUnreached = !t.address.isOpen()
-	n.abandonOvertaken()
+	n.checkSlowTries()
 	n.maybeConnectBeside(t.address)
 }
 
@@ -132,6 +150,7 @@ func (n *nodes) record(t *try, hasPrefix bool, result response, err error) (resp
 		var failure net.Error
 		if why, _ := explain(a.url, err); errors.As(err, &failure) && failure.Timeout() {
 			n.recordFailure(a, stateSilent, why)
+			n.demote(&t.route)
 		} else {
 			n.recordFailure(a, stateFailed, why)
 		}
@@ -162,6 +181,13 @@ func (n *nodes) recordFailure(a *address, state addressState, why error) {
 	n.table.recordFailure(a, state, time.Now())
 }
 
+// recordSilence follows a try that has had no response for too long. The next one at its address gets a new connection.
+func (n *nodes) recordSilence(t *try, why error) {
+	n.recordFailure(t.address, stateSilent, why)
+	n.demote(&t.route)
+	n.connections.closeIdle(t.address.url, t.sent)
+}
+
 func (n *nodes) recordResponse(t *try, result response) {
 	a, isView := t.address, len(result.Members) > 0
 	a.isTrusted, a.node, a.failure = true, result.node, nil
@@ -179,9 +205,18 @@ func (n *nodes) recordResponse(t *try, result response) {
 	}
 	if t.held == 0 {
 		n.table.recordLatency(time.Since(t.sent), result.verdict == final, time.Now())
+		if result.verdict == final || result.Code == "overloaded" {
+			n.table.recordLoad(t.isBackground(), time.Now())
+		}
 	}
 	if isView {
 		n.adoptMembers(result.clusterView)
+	}
+	if result.verdict == redirected || result.Code == "no-leader" || isView && result.Leader == "" {
+		if t.hasRotated = a.mayRotate(time.Now()); t.hasRotated {
+			n.demote(&t.route)
+			n.connections.closeIdle(a.url, time.Now())
+		}
 	}
 	switch {
 	case result.Reason == "connections", t.isRenewal && result.needsToken: // Another node may accept it.
@@ -195,5 +230,5 @@ func (n *nodes) recordResponse(t *try, result response) {
 	default:
 		n.table.recordSuccess(a, result.term, result.node)
 	}
-	n.abandonOvertaken()
+	n.checkSlowTries()
 }

@@ -18,6 +18,12 @@ import {
 } from "../../../src/clients/typescript/routing/hedges.ts";
 import { RequestFailures } from "../../../src/clients/typescript/routing/request-failures.ts";
 import { createRequests, defaultTimeoutMs } from "../../../src/clients/typescript/routing/requests.ts";
+import {
+  mayResend,
+  openTriesMax,
+  type ResendFacts,
+  resendAfterMs,
+} from "../../../src/clients/typescript/routing/resends.ts";
 import { Survey } from "../../../src/clients/typescript/routing/survey.ts";
 import type { ApiRequest } from "../../../src/clients/typescript/routing/try.ts";
 import {
@@ -121,6 +127,28 @@ const rules: Readonly<Record<string, (given: never) => object>> = {
     return { isPermanent: failures.haveAllFailedPermanently([origin]) };
   },
   "retries/limits": () => ({ timeoutMs: defaultTimeoutMs, redirectsMax }),
+
+  "resends/request": (given: ResendFacts) => ({ mayResend: mayResend(given) }),
+  "resends/quiet"(given: {
+    responses: { result: string; ms: number; atMs: number; isBackground?: boolean }[];
+  }) {
+    const table = new AddressTable([]);
+    for (const { result, ms, atMs, isBackground = false } of given.responses) {
+      table.recordLatency(ms, result === "final", atMs);
+      if (result !== "retryable") table.recordLoad(isBackground, atMs);
+    }
+    return { wasQuiet: table.wasQuiet };
+  },
+  "resends/rotation"({ isShared = false, atMs }: { isShared?: boolean; atMs: (number | null)[] }) {
+    const table = new AddressTable([origin]);
+    const address = Object.assign(table.at(origin), { isShared });
+    return {
+      rotates: atMs.flatMap((ms) =>
+        ms === null ? (table.recordSuccess(address, 1) ?? []) : address.mayRotate(ms),
+      ),
+    };
+  },
+  "resends/limits": () => ({ resendAfterMs, openTriesMax }),
 
   "addresses/table"(given: { configured: string[]; discovered?: string[]; steps: TableStep[] }) {
     const [table, chosen, closed] = [new AddressTable(given.configured), [] as unknown[], [] as string[]];

@@ -55,7 +55,11 @@ export function expectationOf(cell: Cell): Expectation {
 /** A client that has never been served cannot tell a node that hangs from an overloaded cluster. */
 function excuseOfNew({ endpoints, sick, fault, operation }: Cell): string | undefined {
   if (endpoints === "one address") return "its only endpoint is sick before it has discovered the members";
-  if (endpoints === "all addresses" || fault !== "hung") return undefined;
+  if (fault !== "hung") return undefined;
+  if (endpoints === "all addresses")
+    return sick === "two of five" && operation === "health"
+      ? "each node that hangs takes half of 2 s"
+      : undefined;
   if (operation === "try-lock" || operation === "health") return "its first try uses up a timeout of 2 s";
   return sick === "two of five" ? "two tries use up the default timeout" : undefined;
 }
@@ -64,7 +68,7 @@ function boundMsOf({ age, endpoints, sick, fault, operation }: Cell): number {
   const isSilent = fault === "hung" || fault === "cut off";
   if (operation === "wait" && isSilent) {
     // No other node can report the sick one, so the poll or the pings must time out.
-    if (endpoints === "a load balancer" || sick === "two of five") return 17_000;
+    if (endpoints === "a load balancer" || sick === "two of five") return 20_000;
     return 4_000;
   }
   // A first lock takes three requests, each with its own timeout.

@@ -137,7 +137,8 @@ class Acquisition:
                 self._check_not_released(session, {})
                 continue
             sent, status, body = outcome
-            if status >= 500:  # The outcome is unknown, so the claim stays current and gets released.
+            if status >= 500 or body.pop("mayStillSucceed", False):
+                # The outcome is unknown, so the claim stays current and gets released.
                 raise rejection_error(body)
             session.remove(claim)
             session.record_final(body)

@@ -18,6 +18,7 @@ _ROTATION_MAX = 3
 _RECONNECT_SECONDS = 10.0  # How long an address rests after a failure, unless a request needs it.
 # Without a quiet moment, the second connection opens within the default TTL, and the third within a minute.
 _SECOND_SECONDS, _THIRD_SECONDS = 15.0, 45.0
+_FREE_ROTATIONS = 2  # Two of five nodes may be sick, so that many rotations need no pause.
 
 
 class State(enum.IntEnum):
@@ -34,10 +35,12 @@ class Address:
     def __init__(self, url: str) -> None:
         self.url, self.state = url, State.UNUSED
         self.is_trusted = False  # It is configured, or a node of this cluster has responded there.
+        self.is_shared = True  # It may lead to several nodes, like a host name or a load balancer.
         self.node = ""  # The ID of the node that last responded there, or that advertises it.
         self.term = 0  # Of its last success.
         self.turn = 0  # Higher if a keepalive went there more recently.
         self.failed_at = -math.inf
+        self.rotations, self._rotate_at = 0, -math.inf  # Since its last success.
         # The table's rules do not read the rest.
         self.failure = ""
         self.ignores_prefix = False  # A node has shown that it has no route under the address's path.
@@ -55,6 +58,17 @@ class Address:
     def record_failure(self, state: State, now: float, why: str = "") -> None:
         self.state, self.failed_at, self.failure = state, now, why
 
+    def may_rotate(self, now: float) -> bool:
+        """Follows a response without a leader. Whether a new connection should look for another node.
+
+        Without a quorum, all nodes respond like that, so the pauses grow.
+        """
+        if not self.is_shared or (self.rotations >= _FREE_ROTATIONS and now < self._rotate_at):
+            return False
+        self.rotations += 1
+        self._rotate_at = now + min(SLOW_SECONDS * (1 << min(self.rotations, 16)), _RECONNECT_SECONDS)
+        return True
+
 
 class AddressTable:
     def __init__(self, configured: list[str]) -> None:
@@ -63,6 +77,8 @@ class AddressTable:
         self.size = 0  # The number of nodes that keepalives should rotate over, or 0 before the first.
         self.is_quiet = False  # The last short try was served promptly.
         self.latency = 0.0  # Of that try.
+        # The cluster was quiet when it last served a request. A slow try then suggests a sick node.
+        self.was_quiet = False
         self._calm_at = -math.inf  # Until then, a prompt response does not count as a quiet moment.
         self._grow_at = math.inf
         self._turn = 0
@@ -75,7 +91,7 @@ class AddressTable:
 
     def record_success(self, address: Address, term: int, leader: str) -> None:
         """`leader` is empty unless the response shows it."""
-        address.state, address.term = State.UP, term
+        address.state, address.term, address.rotations = State.UP, term, 0
         if term > self.term or (term == self.term and leader):
             self.term, self.leader = term, leader
 
@@ -84,6 +100,13 @@ class AddressTable:
         self.latency, self.is_quiet = latency, is_served and latency < SLOW_SECONDS
         if not self.is_quiet:
             self._calm_at = max(self._calm_at, now + min(10 * max(latency, SLOW_SECONDS), _RECONNECT_SECONDS))
+
+    def record_load(self, is_background: bool, now: float) -> None:
+        """Follows `record_latency` after a final response or `overloaded`, but not a sick node's error.
+
+        A prompt keepalive or query cannot show that an overload has ended.
+        """
+        self.was_quiet = self.is_quiet and (self.was_quiet or not is_background or now >= self._calm_at)
 
     def ranked(self, matches: Callable[[Address], bool]) -> list[Address]:
         """Best first. An address that was last used in an earlier term may be the dead leader."""

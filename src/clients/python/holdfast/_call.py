@@ -1,7 +1,14 @@
-"""The send loop. Every request is idempotent, so a retry resends it unchanged."""
+"""The send loop. Every request is idempotent, so a retry resends it unchanged.
+
+A thread stays with an overdue try, while the rest of the loop continues on another. The first final response
+counts, so a resend never makes a slow request slower.
+"""
 
 from __future__ import annotations
 
+import copy
+import json
+import math
 import socket
 import time
 from typing import Callable, NamedTuple
@@ -9,16 +16,19 @@ from typing import Callable, NamedTuple
 from ._addresses import Address, State
 from ._backoff import REDIRECTS_MAX, backoff_seconds, may_fail_fast
 from ._classify import Reply, Unusable, Verdict
+from ._concurrency import Job, run_in_thread, wait_in_slices
 from ._discovery import Discovery
 from ._endpoints import DEV_ENDPOINTS, explain_failure, lacks_tls, origin_of
 from ._errors import HoldfastError
 from ._failover import FailoverWatch
 from ._http import Request
 from ._identity import REPLACED, Cluster
+from ._resends import OPEN_TRIES_MAX, may_resend
 from ._signals import reraise_if_from_handler
 from ._transport import Abandoned, Transport, Try
 
 _ATTEMPT_SECONDS = 6.0  # An overdue try has a second more, in which another node may explain it.
+_SEARCH_SECONDS = 1.0
 
 
 class Routing(NamedTuple):
@@ -51,8 +61,22 @@ class Call:
         self._permanently_failed: set[str] = set()
         self._has_listener = False  # Some endpoint has done more than refuse the connection.
         self._code = "unavailable"
+        self._failing_since = math.inf
+        self._is_in_doubt = False  # An earlier try may still arrive.
+        self._earlier: list[Try] = []  # The tries that other threads have kept open.
+        self._resend: tuple[Call, Job[Reply]] | None = None
+        self._is_over = False
 
     def run(self) -> Reply:
+        try:
+            reply = self._retry()
+        finally:
+            self._is_over = True
+        if reply.status == 429 and self._is_in_doubt:  # The cluster remembers a claim's other rejections.
+            reply.body["mayStillSucceed"] = True
+        return reply
+
+    def _retry(self) -> Reply:
         target: Address | None = None
         rejection: Reply | None = None  # Returned unless another endpoint serves the request.
         while True:
@@ -66,7 +90,16 @@ class Call:
             try:
                 reply = self._send(max(0.1, self._end - time.monotonic()))
                 if reply.verdict is Verdict.FINAL:
-                    return reply
+                    if not (self._request.needs_leader and reply.status < 300 and "leader" not in reply.body):
+                        return reply
+                    if self._resend is not None:
+                        return self._await_resend(*self._resend)
+                    if (target := self._find_untried()) is None:
+                        return reply
+                    continue
+                if self._resend is not None:
+                    return self._await_resend(*self._resend)
+                self._is_in_doubt |= reply.body.get("code") not in ("no-leader", "overloaded")
                 self._has_listener = True
                 reason = reply.body.get("detail", f"{address.url} responded with {reply.status}")
                 rejection = reply if reply.is_permanent and not self._request.is_keepalive else rejection
@@ -78,6 +111,9 @@ class Call:
                         continue
             except (OSError, ValueError) as error:
                 reraise_if_from_handler(error)
+                if self._resend is not None:
+                    return self._await_resend(*self._resend)
+                self._is_in_doubt = True
                 if lacks_tls(error) and time.monotonic() < self._end and self._routing.transport.fall_back():
                     continue
                 reason = self._record_error(address.url, error)
@@ -103,8 +139,13 @@ class Call:
 
     def _send(self, left: float) -> Reply:
         def tick() -> None:
-            self._tick()
-            self._routing.watch.tick(self.attempt)
+            if not self._earlier or self._routing.transport.pool.is_closed:
+                self._tick()
+            if self._resend is not None:
+                if self._resend[1].done.is_set():  # The caller needs its thread back.
+                    raise socket.timeout
+            elif not (self._earlier and self._stop and self._stop()):  # A resend that has lost may finish.
+                self._routing.watch.tick(self.attempt, self._maybe_resend)
 
         # A new client's query races the other endpoints.
         limit = _ATTEMPT_SECONDS + (_ATTEMPT_SECONDS if self._request.is_discovery else self._request.held)
@@ -118,10 +159,17 @@ class Call:
         if self.attempt.is_abandoned:
             self._tried.clear()
             return 0
-        best = self._routing.transport.table.candidates(False)[0]
+        table = self._routing.transport.table
+        best = table.candidates(False)[0]
         if reply is None and (has_untried or (best.is_open and best is not self.attempt.address)):
             return 0
-        return backoff_seconds(self._pauses, reply.body.get("retryAfterMs", 0) if reply else 0)
+        body, self._failing_since = reply.body if reply else {}, min(self._failing_since, time.monotonic())
+        # A node without a leader may be the only one, so its advice does not delay the search for another.
+        is_searching = table.was_quiet and time.monotonic() - self._failing_since < _SEARCH_SECONDS
+        lacks_leader = body.get("code") in ("no-leader", "indeterminate")
+        return backoff_seconds(
+            self._pauses, 0 if is_searching and lacks_leader else body.get("retryAfterMs", 0)
+        )
 
     def _sleep(self, seconds: float) -> None:
         time.sleep(seconds)
@@ -132,6 +180,40 @@ class Call:
             # The node may already proxy to a new leader, where abandoning the poll would cancel the claim.
             self.attempt.term = 0
         self._tried[:] = [*(each for each in self._tried if each is not address), address]
+
+    def _maybe_resend(self) -> None:
+        attempt, request = self.attempt, self._request
+        earlier = [each for each in self._earlier if not each.is_over]
+        is_harmless = may_resend(request.method, request.path, json.loads(request.body or "{}"), request.held)
+        if not is_harmless or len(earlier) + 1 >= OPEN_TRIES_MAX:
+            return
+        attempt.unlist()
+        if attempt.address.is_shared:
+            self._routing.transport.record_silence(attempt)
+        else:
+            attempt.address.record_failure(State.SILENT, time.monotonic())
+        self._is_in_doubt = self._has_listener = True
+        call, stop = copy.copy(self), self._stop
+        call._tried, call._earlier = [], [*earlier, attempt]
+        call._stop = lambda: self._is_over or (stop is not None and stop())
+        try:
+            self._resend = call, run_in_thread(call.run)
+        except RuntimeError:  # The interpreter is exiting, or is out of threads. This thread moves on.
+            attempt.is_abandoned = True
+            raise socket.timeout from None
+
+    def _await_resend(self, call: Call, job: Job[Reply]) -> Reply:
+        wait_in_slices(job.done, math.inf, self._tick)
+        reply = job.wait()
+        self.attempt = call.attempt
+        return reply
+
+    def _find_untried(self) -> Address | None:
+        """Returns an address that may lead to a node which the request has not tried."""
+        if self.attempt.has_rotated:
+            return self.attempt.address
+        table = self._routing.transport.table
+        return next(iter(table.ranked(lambda a: a.state is not State.SILENT and a not in self._tried)), None)
 
     def _follow(self, origin: str, redirect: Reply) -> tuple[Address | None, str]:
         """Returns the target, or why the next try cannot go there."""
@@ -166,7 +248,9 @@ class Call:
             list(dict.fromkeys([*endpoints.given, *endpoints.members])),
             not endpoints.has_responded,
         )
-        is_absent = may_fail_fast(not is_new, self._routing.has_timeout, self._has_listener)
+        is_absent = may_fail_fast(
+            endpoints.given != DEV_ENDPOINTS, not is_new, self._routing.has_timeout, self._has_listener
+        )
         if (is_late and not self._has_listener) or (is_absent and time.monotonic() - self._begun > 2):
             text = f"no node is responding ({reason}); tried: {', '.join(known)}"
             if set(known).issubset(DEV_ENDPOINTS):

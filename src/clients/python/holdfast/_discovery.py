@@ -11,7 +11,7 @@ import math
 import time
 from typing import Callable
 
-from ._addresses import Address, State
+from ._addresses import SLOW_SECONDS, Address, State
 from ._backoff import DEFAULT_TIMEOUT_SECONDS
 from ._classify import Reply, Unusable
 from ._concurrency import start_thread
@@ -62,10 +62,20 @@ class Discovery:
         busy = {a: a.query for a in list(table.all.values()) if a.query and not a.query.is_over}
         # Two of five nodes may hang, and two full waits would use up a new client's timeout.
         share = 0.5 if self._transport.responded_at == math.inf else 1
-        if all(each.state is not State.UNUSED or query.has_used(share) for each, query in busy.items()):
-            address = table.next_to_open(time.monotonic(), is_urgent, lambda a: a not in busy and matches(a))
-            if address is not None:
-                self._query(address)
+        now, is_impatient = time.monotonic(), is_urgent and table.was_quiet
+        for each, query in busy.items():
+            if each.state is State.UNUSED and is_impatient and now - query.sent >= SLOW_SECONDS:
+                each.record_failure(State.SILENT, now)
+            elif each.state is State.UNUSED and not query.has_used(share):
+                return
+        address = table.next_to_open(now, is_urgent, lambda a: a not in busy and matches(a))
+        if address is not None:
+            self._query(address)
+
+    def query_untrusted(self) -> None:
+        """For a lease in danger, whose queries must not wait for each other."""
+        for each in self._transport.table.ranked(lambda each: not each.is_trusted):
+            self._query(each)
 
     def identify(self, url: str) -> str:
         """Returns the cluster ID at a configured endpoint."""

@@ -2,16 +2,16 @@
 
 A dead machine refuses nothing, so requests to it would hang until their timeouts. While tries at an
 address are slow, one thread long-polls another node. That node responds when it knows the leader of a later
-term, or when the slow one has gone silent.
+term, or when the slow one has gone silent. A short request that may be resent does not wait for that.
 """
 
 from __future__ import annotations
 
 import contextlib
-import math
 import socket
 import time
 import urllib.parse
+from typing import Callable
 
 from ._addresses import SLOW_SECONDS, Address, State
 from ._concurrency import start_thread
@@ -31,38 +31,49 @@ class FailoverWatch:
         self._watched: dict[Address, object] = {}
         self._poll_at = 0.0
 
-    def tick(self, attempt: Try) -> None:
-        """Raises a timeout if the try's node is found to be dead or deposed."""
+    def tick(self, attempt: Try, resend: Callable[[], None]) -> None:
+        """Raises a timeout if the try's node is found to be dead or deposed.
+
+        Calls `resend` while the try is overdue and another node may serve its request.
+        """
         address, now = attempt.address, time.monotonic()
         if now - attempt.sent < SLOW_SECONDS:
             return
         address.slow[attempt] = None
         others = self._transport.table.ranked(lambda each: each.is_open and not each.is_same_node(address))
-        # Another node can take these over without losing work: an unsent try, and a new client's query.
-        is_raced = attempt.is_unreached or (attempt.request.is_discovery and attempt.is_overdue)
-        if attempt.is_abandoned or (is_raced and others and not address.is_open):
+        # At an open address, a patient try is just slow.
+        has_alternative = (
+            (others or address.is_shared) if attempt.is_impatient else (others and not address.is_open)
+        )
+        if attempt.is_abandoned or (attempt.is_unreached and others and has_alternative):
             attempt.is_abandoned = True
             raise socket.timeout
         if not others:
             self._maybe_connect_beside(attempt)
-        elif self._may_poll(address) and self._watched.setdefault(address, others) is others:
+        if has_alternative and attempt.is_overdue and not attempt.is_unreached:
+            resend()
+        if (
+            others
+            and attempt in address.slow
+            and self._may_poll(address)
+            and self._watched.setdefault(address, others) is others
+        ):
             try:
                 start_thread(lambda: self._poll(address, others[0]), "failover")
             except RuntimeError:  # Without a thread, the timeouts still apply.
                 del self._watched[address]
 
     def _maybe_connect_beside(self, attempt: Try) -> None:
-        """A new client's slow call is no reason, because its whole fleet may be starting."""
+        """A patient call that is not overdue is no reason, because a whole fleet may be starting."""
         address, is_poll = attempt.address, attempt.request.held > 0
-        is_settled = time.monotonic() - self._transport.responded_at > OVERDUE_SECONDS_MAX
-        # A retry after a timeout has no time left to become overdue.
-        is_new = self._transport.responded_at == math.inf
-        is_late = is_new and bool(self._transport.table.ranked(lambda each: each.state is State.SILENT))
+        table = self._transport.table
+        # A retry after a timeout may have no time left to become overdue.
+        is_late = not address.is_open and bool(table.ranked(lambda each: each.state is State.SILENT))
         if is_poll and self._transport.discover_at == 0:  # Its first request is a long poll.
             self._discovery.maybe_refresh(address)
         elif is_late or attempt.is_overdue:
             self._discovery.connect(True, lambda each: not each.is_same_node(address))
-        elif address.is_open and (is_settled or is_poll) and self._may_poll(address):
+        elif address.is_open and (table.was_quiet or is_poll) and self._may_poll(address):
             self._discovery.maybe_grow(2)
 
     def _may_poll(self, address: Address) -> bool:
@@ -72,9 +83,11 @@ class FailoverWatch:
     def _poll(self, address: Address, other: Address) -> None:
         """The poll outlasts the slow tries, because abandoning it would close a connection."""
         table = self._transport.table
-        term = min((each.term for each in list(address.slow)), default=table.term)
+        tries = list(address.slow)
+        term = min((each.term for each in tries), default=table.term)
+        node = (tries[0].node if tries else "") or address.node
         path = f"/v1/cluster?afterTerm={term}&pollMs={_POLL_SECONDS * 1000}"
-        path += f"&member={urllib.parse.quote(address.node)}" if address.node else ""
+        path += f"&member={urllib.parse.quote(node)}" if node else ""
         self._poll_at = time.monotonic() + SLOW_SECONDS
         with contextlib.suppress(Exception):  # The polled node may be down too. The next poll avoids it.
             poll = Try(other, Request("GET", path, {}, held=_POLL_SECONDS, is_discovery=True), 0, table)
@@ -88,9 +101,10 @@ class FailoverWatch:
 
 def _handle_view(address: Address, view: Json) -> None:
     """Abandons the tries at a deposed leader or a silent follower. A healthy one reports a change itself."""
-    term, leader, node = view["term"], view["leader"], address.node
-    is_silent = any(each["id"] == node and _is_silent_follower(each) for each in view["members"])
+    term, leader = view["term"], view["leader"]
     for attempt in list(address.slow):
+        node = attempt.node or address.node  # A shared address may lead to another node by now.
+        is_silent = any(each["id"] == node and _is_silent_follower(each) for each in view["members"])
         may_have_led = not attempt.leader or node in ("", attempt.leader)
         attempt.is_abandoned |= is_silent or (0 < attempt.term < term and may_have_led and node != leader)
         if term > attempt.term:

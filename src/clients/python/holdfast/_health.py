@@ -21,7 +21,7 @@ class Health:
 
 def check_health(nodes: Nodes) -> Health:
     try:
-        view = expect_success(nodes.request("GET", "/v1/cluster", timeout=_TIMEOUT_SECONDS))
+        view = expect_success(nodes.fetch_view(_TIMEOUT_SECONDS))
     except HoldfastError as error:
         return Health(False, str(error))
     return Health(True) if "leader" in view else Health(False, "the cluster has no leader")

@@ -20,10 +20,11 @@ import weakref
 from typing import Callable, NamedTuple, TypeVar
 
 from ._addresses import SLOW_SECONDS
+from ._clock import now
 from ._concurrency import SLICE_SECONDS, Tick
 from ._fork import PerProcess
 from ._handshakes import Handshakes
-from ._lookup import lookup
+from ._lookup import Peer, lookup
 from ._signals import reraise_if_from_handler
 from ._version import __version__
 
@@ -53,6 +54,8 @@ class Request(NamedTuple):
     held: float = 0  # How long a node may keep it open.
     is_keepalive: bool = False
     is_discovery: bool = False
+    needs_leader: bool = False  # A cluster view without one counts only once no other node is left to try.
+    on_connected: Callable[[Peer], None] | None = None  # Called when it has a TCP connection, new or reused.
     on_unreached: Callable[[], None] | None = None  # Called while a TCP connection is slow to open.
     # Returns the time until the next tick, for a request that does not need frequent ones.
     next_slice: Callable[[], float] | None = None
@@ -102,10 +105,15 @@ class Pool:
             if each.node == node and each.used_at <= unused_since and self._idle.pop(each, False):
                 each.close()
 
+    def end_handshake_turn(self, node: str) -> None:
+        """Lets other handshakes start beside this thread's."""
+        if node in self._handshakes:
+            self._handshakes[node].end_turn()
+
     def _take(self, origin: str, tls: ssl.SSLContext | None, request: Request) -> _Connection | None:
-        usable, stale_at = [], time.monotonic() - _IDLE_SECONDS_MAX
+        usable, stale_at = [], now() - _IDLE_SECONDS_MAX
         for each in self._idle.copy():
-            if each.used_at < stale_at or (each.origin == origin and each.tls is not tls):
+            if each.idle_since < stale_at or (each.origin == origin and each.tls is not tls):
                 if self._idle.pop(each, False):
                     each.close()
             elif each.origin == origin:
@@ -119,14 +127,14 @@ class Pool:
         """Returns a new connection, or one that becomes idle before the handshake may start."""
         connection = _Connection(origin, tls)
         if tls is None or request.is_keepalive:
-            return connection.open(tick, request.on_unreached)
+            return connection.open(request, tick)
         handshakes = self._handshakes.setdefault(connection.node, Handshakes())
         try:
             while not handshakes.take_turn(SLICE_SECONDS):
                 tick()
                 if idle := self._take(origin, tls, request):
                     return idle
-            return connection.open(tick, request.on_unreached)
+            return connection.open(request, tick)
         finally:
             handshakes.end_turn()
 
@@ -152,6 +160,7 @@ class _Connection:
         self._socket: socket.socket | None = None
         self.origin, self.tls = origin, tls
         self.used_at = 0.0
+        self.idle_since = 0.0  # On the clock that counts a suspend.
         self.is_reusable = False
         self.has_polled = False  # Its last request was a long poll.
         self._url = urllib.parse.urlsplit(origin)
@@ -170,10 +179,10 @@ class _Connection:
 
     __del__ = close
 
-    def open(self, tick: Tick, on_unreached: Callable[[], None] | None) -> _Connection:
-        self._tick, self._on_unreached = tick, on_unreached or _never
+    def open(self, request: Request, tick: Tick) -> _Connection:
+        self._tick, self._on_unreached = tick, request.on_unreached or _never
         try:
-            self._open()
+            self._open(request)
         except BaseException:
             self.close()
             raise
@@ -183,6 +192,8 @@ class _Connection:
         self._tick, self._next_slice, stream = tick, request.next_slice, self._socket
         assert stream is not None
         self.has_polled = request.held > 0
+        if request.on_connected:
+            request.on_connected(self._peer)
         lines = [
             f"{request.method} {self._url.path}{request.path} HTTP/1.1",
             self._host_line,
@@ -206,21 +217,26 @@ class _Connection:
             reraise_if_from_handler(error)
             raise NotHttp(str(error)) from None
         self.is_reusable &= not self._buffer  # Surplus bytes must not become the next response.
-        self.used_at, self._tick, self._next_slice = time.monotonic(), _never, None
+        self.used_at, self.idle_since, self._tick, self._next_slice = time.monotonic(), now(), _never, None
         return response
 
-    def _open(self) -> None:
+    def _open(self, request: Request) -> None:
         host, port = self._url.hostname or "", self._url.port or (443 if self.tls else 80)
         *others, last = lookup(host, port, self._tick)
         for family, *_, address in others:
+            self._peer = Peer(host, port, address[0])
             try:
                 stream = self._connect(family, address, time.monotonic() + _ADDRESS_SECONDS)
                 break
             except OSError as error:
                 reraise_if_from_handler(error)
                 self.close()
+                self._peer.demote()
         else:
+            self._peer = Peer(host, port, last[4][0])
             stream = self._connect(last[0], last[4], math.inf)
+        if request.on_connected:
+            request.on_connected(self._peer)
         stream.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         if self.tls is None:
             return

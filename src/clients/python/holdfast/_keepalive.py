@@ -88,6 +88,8 @@ class KeepAliveCall:
             if attempt and ages[-1] >= 0.9 * pause:
                 self._routing.transport.record_silence(attempt)
                 self._on_failure(attempt.address.url, "no response")
+        if all(each in self._tried for each in self._routing.transport.table.candidates(True)):
+            self._routing.discovery.query_untrusted()
         index = next_hedge(ages, now - self._responded_at)
         if index is not None:
             self._start_hedge(index)

@@ -121,6 +121,11 @@ class Nodes:
         reply = self._call(request, cluster, timeout, stop)[1]
         return reply.status, reply.body
 
+    def fetch_view(self, timeout: float) -> tuple[int, Json]:
+        """Like `request`, for the cluster view of a node that knows a leader, if there is one."""
+        reply = self._call(Request("GET", "/v1/cluster", {}, needs_leader=True), None, timeout, None)[1]
+        return reply.status, reply.body
+
     def _call(
         self,
         request: Request,

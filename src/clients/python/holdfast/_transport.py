@@ -15,10 +15,12 @@ from ._addresses import Address, AddressTable, State
 from ._classify import Reply, Unusable, Verdict, classify
 from ._concurrency import Tick
 from ._credentials import Credentials
-from ._endpoints import Endpoints, explain_failure, without_prefix
+from ._endpoints import Endpoints, explain_failure, origin_of, without_prefix
 from ._errors import HoldfastError, Json
 from ._http import Pool, Request
 from ._identity import Cluster, Identity
+from ._lookup import Peer
+from ._resends import RESEND_AFTER_SECONDS
 from ._signals import reraise_if_from_handler
 
 REQUESTS_MAX = 16
@@ -36,10 +38,15 @@ class Try:
         """`timeout` is that of the whole request."""
         self.address, self.request, self.sent = address, request, time.monotonic()
         self.term, self.leader = table.term, table.leader  # What the client knew last.
+        self.node = address.node  # The one that it probably reaches.
+        self.peer: Peer | None = None
         self.thread = 0
+        self.is_impatient = table.was_quiet and not request.held and not request.is_background
+        self.has_rotated = False  # Its response had no leader, and the next try there gets a new connection.
         self.is_unreached = False  # It is slow to get the address's first TCP connection.
         self.is_abandoned = self.is_over = False
-        self._overdue_at = self.sent + request.held + min(timeout / 2, OVERDUE_SECONDS_MAX)
+        patience = RESEND_AFTER_SECONDS if self.is_impatient else OVERDUE_SECONDS_MAX
+        self._overdue_at = self.sent + request.held + min(timeout / 2, patience)
 
     @property
     def is_overdue(self) -> bool:
@@ -51,6 +58,13 @@ class Try:
 
     def record_unreached(self) -> None:
         self.is_unreached = not self.address.is_open
+
+    def record_connected(self, peer: Peer) -> None:
+        self.peer = peer
+
+    def unlist(self) -> None:
+        self.address.short.pop(self, None)
+        self.address.slow.pop(self, None)
 
 
 class Transport:
@@ -105,14 +119,21 @@ class Transport:
             raise
         finally:
             attempt.is_over = True
-            address.short.pop(attempt, None)
-            address.slow.pop(attempt, None)
+            attempt.unlist()
 
     def record_silence(self, attempt: Try) -> None:
         """The idle connections that have not worked since the try was sent may be dead too."""
         address = attempt.address
         address.record_failure(State.SILENT, time.monotonic(), f"{address.url} did not respond in time")
-        self.pool.close_idle(without_prefix(address.url), attempt.sent)
+        self._avoid_node(attempt, attempt.sent)
+
+    def _avoid_node(self, attempt: Try, unused_since: float) -> None:
+        """Gives the next try at the address a new connection, which may lead to another node."""
+        origin = without_prefix(attempt.address.url)
+        if attempt.peer is not None:
+            attempt.peer.demote()
+        self.pool.close_idle(origin, unused_since)
+        self.pool.end_handshake_turn(origin)
 
     def _await_turn(self, attempt: Try, seconds: float, tick: Tick) -> None:
         """A client with one caller needs one connection, even if the node is slow."""
@@ -158,6 +179,12 @@ class Transport:
             self.endpoints.has_responded, self.responded_at = True, min(self.responded_at, now)
         if not request.held:
             self.table.record_latency(now - attempt.sent, is_final, now)
+            if is_final or reply.body.get("code") == "overloaded":
+                self.table.record_load(request.is_background, now)
+        is_leaderless = reply.body.get("code") == "no-leader" or (is_view and "leader" not in reply.body)
+        attempt.has_rotated = (is_leaderless or reply.verdict is Verdict.REDIRECT) and address.may_rotate(now)
+        if attempt.has_rotated:
+            self._avoid_node(attempt, math.inf)
         if reply.body.get("reason") == "connections" or (request.is_keepalive and reply.needs_token):
             address.record_failure(State.FAILED, now)  # Another node may accept it.
         elif not is_final or (is_view and "leader" not in reply.body):
@@ -177,6 +204,9 @@ class Transport:
             self.configuration_index, self.discover_at = index, time.monotonic() + _DISCOVERY_SECONDS
             self.endpoints.adopt(view["members"])
             self._list_members()
+            advertised = [origin_of(each.get("http", "")) for each in view["members"]]
+            for url, address in list(self.table.all.items()):
+                address.is_shared = len(advertised) > 1 and advertised.count(url) != 1
 
     def _list_members(self) -> None:
         table, members = self.table, self.endpoints.members
@@ -200,7 +230,11 @@ class Transport:
             if cluster.id:
                 headers["holdfast-cluster"] = cluster.id
             try:
-                complete = request._replace(headers=headers, on_unreached=attempt.record_unreached)
+                complete = request._replace(
+                    headers=headers,
+                    on_connected=attempt.record_connected,
+                    on_unreached=attempt.record_unreached,
+                )
                 response = self.pool.send(base, tls, complete, tick)
             except ssl.SSLError:
                 self.credentials.expire()

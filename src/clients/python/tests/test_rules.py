@@ -27,6 +27,7 @@ from holdfast._loss import CLOSED, hold_ended, revoked
 from holdfast._opening import next_opening_step
 from holdfast._outcomes import has_term_failed, outcome_of
 from holdfast._reports import REPORT_SECONDS, delivery_of, start_job_seconds
+from holdfast._resends import OPEN_TRIES_MAX, RESEND_AFTER_SECONDS, may_resend
 from holdfast._survey import Survey, describe_mismatch
 
 pytestmark = pytest.mark.pure
@@ -93,6 +94,40 @@ def run_permanent(given):
 @rule("retries/limits")
 def run_limits(_):
     return {"timeoutMs": ms(DEFAULT_TIMEOUT_SECONDS), "redirectsMax": REDIRECTS_MAX}
+
+
+@rule("resends/request")
+def run_resend(given):
+    held = given.get("pollMs", 0) / 1000
+    return {"mayResend": may_resend(given["method"], given["path"], given.get("body", {}), held)}
+
+
+@rule("resends/quiet")
+def run_quiet(given):
+    table = AddressTable([])
+    for each in given["responses"]:
+        table.record_latency(each["ms"] / 1000, each["result"] == "final", each["atMs"] / 1000)
+        if each["result"] != "retryable":
+            table.record_load(each.get("isBackground", False), each["atMs"] / 1000)
+    return {"wasQuiet": table.was_quiet}
+
+
+@rule("resends/rotation")
+def run_rotation(given):
+    table, rotates = AddressTable([]), []
+    address = table.at("a")
+    address.is_shared = given.get("isShared", False)
+    for ms in given["atMs"]:
+        if ms is None:
+            table.record_success(address, 1, "")
+        else:
+            rotates.append(address.may_rotate(ms / 1000))
+    return {"rotates": rotates}
+
+
+@rule("resends/limits")
+def run_resend_limits(given):
+    return {"resendAfterMs": RESEND_AFTER_SECONDS * 1000, "openTriesMax": OPEN_TRIES_MAX}
 
 
 @rule("addresses/table")
@@ -209,7 +244,7 @@ def run_mixed(given):
 
 @rule("outages/fail-fast")
 def run_fail_fast(given):
-    flags = [given.get(key, False) for key in ("hasResponded", "hasTimeout", "hasListener")]
+    flags = [given.get(key, False) for key in ("hasEndpoints", "hasResponded", "hasTimeout", "hasListener")]
     return {"mayFailFast": may_fail_fast(*flags)}
 
 

@@ -122,6 +122,7 @@ export class PendingClaim {
     };
     const first = await queueing.submit(session, fields, queued, untilMs);
     if (first === undefined) return undefined;
+    if (first.mayStillSucceed === true) void this.#giveUp();
     let response = parseClaim(first);
     if (response.kind === "waiting") {
       this.#isQueued = true;

@@ -21,11 +21,16 @@ const reconnectMs = 10_000;
 /** Without a quiet moment, the second connection opens within the default TTL, and the third within a minute. */
 const [secondMs, thirdMs] = [15_000, 45_000];
 
+/** Two of five nodes may be sick, so that many rotations need no pause. */
+const freeRotations = 2;
+
 export class Address {
   readonly url: string;
   state: AddressState = "unused";
   /** True if it is configured, or a node of this cluster has responded there. */
   isTrusted = false;
+  /** False once it is known to lead to one node. A host name or a load balancer may lead to several. */
+  isShared = true;
   /** The ID of the node that last responded there, or that advertises it. */
   node: string | undefined;
   /** The term of its last success. */
@@ -34,6 +39,9 @@ export class Address {
   turn = 0;
   failedAtMs = Number.MIN_SAFE_INTEGER;
   failure: TryFailure | undefined;
+  /** Since its last success. */
+  rotations = 0;
+  #rotateAtMs = Number.MIN_SAFE_INTEGER;
 
   constructor(url: string) {
     this.url = url;
@@ -54,6 +62,16 @@ export class Address {
   recordFailure(state: AddressState, nowMs: number, failure?: TryFailure): void {
     [this.state, this.failedAtMs, this.failure] = [state, nowMs, failure];
   }
+
+  /**
+   * Follows a response without a leader. Returns true if a new connection should look for another node. Without a
+   * quorum, all nodes respond like that, so the pauses grow.
+   */
+  mayRotate(nowMs: number): boolean {
+    if (!this.isShared || (this.rotations >= freeRotations && nowMs < this.#rotateAtMs)) return false;
+    this.#rotateAtMs = nowMs + Math.min(slowMs * 2 ** ++this.rotations, reconnectMs);
+    return true;
+  }
 }
 
 export type AddressFilter = (address: Address) => boolean;
@@ -68,7 +86,9 @@ export class AddressTable {
   size = 0;
   /** True if the last short try was served promptly. */
   isQuiet = false;
-  /** How long that try took. */
+  /** True if the cluster was quiet when it last served a request. A slow try then suggests a sick node. */
+  wasQuiet = false;
+  /** How long the last short try took. */
   #latencyMs = 0;
   /** Until then, a prompt response does not count as a quiet moment. */
   #calmAtMs = 0;
@@ -89,6 +109,7 @@ export class AddressTable {
   recordSuccess(address: Address, term: number, leader?: string): void {
     address.state = "up";
     address.term = term;
+    address.rotations = 0;
     if (term > this.term || (term === this.term && leader !== undefined))
       [this.term, this.leader] = [term, leader];
   }
@@ -99,6 +120,14 @@ export class AddressTable {
     this.isQuiet = isServed && ms < slowMs;
     if (!this.isQuiet)
       this.#calmAtMs = Math.max(this.#calmAtMs, nowMs + Math.min(10 * Math.max(ms, slowMs), reconnectMs));
+  }
+
+  /**
+   * Follows `recordLatency` after a final response or `overloaded`, but not after a sick node's error. A prompt
+   * keepalive or query cannot show that an overload has ended.
+   */
+  recordLoad(isBackground: boolean, nowMs: number): void {
+    this.wasQuiet = this.isQuiet && (this.wasQuiet || !isBackground || nowMs >= this.#calmAtMs);
   }
 
   /** Returns the matching addresses, best first. */

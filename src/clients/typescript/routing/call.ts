@@ -2,6 +2,7 @@
  * The send loop: retries one request until a response is definitive. Retries are idempotent, because every request
  * carries its own IDs.
  */
+import { localEndpoints } from "../../../api/endpoints.ts";
 import { sleep, untilAborted } from "../transport/abort.ts";
 import { needsToken, type TryFailure, type TryResult } from "../transport/classify.ts";
 import { jitter } from "../transport/host.ts";
@@ -12,6 +13,7 @@ import { backoffMs } from "./backoff.ts";
 import type { Discovery } from "./discovery.ts";
 import { mayFailFast } from "./fail-fast.ts";
 import type { FailoverWatch } from "./failover-watch.ts";
+import { OpenTries } from "./open-tries.ts";
 import { RequestFailures } from "./request-failures.ts";
 import type { ApiRequest } from "./try.ts";
 
@@ -28,7 +30,7 @@ export interface CallOptions {
   readonly usesFullTimeout?: boolean;
   /**
    * A request fails after this many rounds in which every endpoint refused the connection. Default: 7, or
-   * about two seconds, and no limit once a node has responded.
+   * about two seconds, at the default local endpoints until a node has responded, and otherwise no limit.
    */
   readonly refusedRounds?: number;
   /** Per-try timeout. Default: 5,000. */
@@ -48,6 +50,7 @@ export interface Routing {
 export const redirectsMax = 5;
 export const defaultRefusedRounds = 7;
 const defaultPerTryMs = 5000;
+const searchMs = 1_000;
 
 /** The explanation for a session that was lost with its cluster. */
 export const replacedDetail = "The cluster was restored from a backup or replaced, which ended its sessions.";
@@ -62,9 +65,11 @@ export class Call {
   readonly #isKeepAlive: boolean;
   readonly #time: RequestTime;
   readonly #failures = new RequestFailures();
+  readonly #open = new OpenTries();
   /** The token is refreshed once for a node's 401, and once for a proxy's. */
   #refreshedFor: readonly TryResult["kind"][] = [];
   #redirects = 0;
+  #failingSinceMs: number | undefined;
 
   constructor(routing: Routing, request: ApiRequest) {
     this.#routing = routing;
@@ -85,19 +90,22 @@ export class Call {
       signal?.throwIfAborted();
       if (clusterId !== undefined && clusterId !== addresses.clusterId && usesSession(request))
         return sessionReplaced;
+      if (this.#open.winner !== undefined) return this.#finish(this.#open.winner);
       const address: Address = next ?? this.pick([]);
       const { limitMs, isCutShort } = time.nextTry();
       const sentToken = typeof token === "object" ? token.current : undefined;
       const attempt = this.#beginTry(address, limitMs);
       const result = await this.send(attempt);
       this.#endTry(attempt, result);
+      if (this.#open.winner !== undefined) return this.#finish(this.#open.winner);
       next =
         needsToken(result) && (await this.#replaceToken(result, sentToken, signal)) ? address : undefined;
       if (next !== undefined) continue;
       if (result.kind === "response") {
         fallback = result.response;
-        next = request.isEnough?.(fallback) === false ? this.#findUntried() : undefined;
-        if (next === undefined) return fallback;
+        if (request.isEnough?.(fallback) === false)
+          next = attempt.hasRotated === true ? address : this.#findUntried();
+        if (next === undefined) return this.#finish({ attempt, response: fallback });
         continue;
       }
       const failure = result.kind === "redirect" ? this.#follow(address.url, result) : result.failure;
@@ -124,6 +132,12 @@ export class Call {
     }
   }
 
+  #finish({ attempt, response }: NonNullable<OpenTries["winner"]>): ApiResponse {
+    this.latest = attempt;
+    if (response.status !== 429 || !this.#failures.isInDoubt) return response;
+    return { status: response.status, body: response.body, text: response.text, mayStillSucceed: true };
+  }
+
   protected pick(pending: readonly Address[]): Address {
     const { addresses, discovery } = this.#routing;
     const address = addresses.table.pick(this.#isKeepAlive, this.tried, pending);
@@ -134,12 +148,18 @@ export class Call {
   }
 
   protected send(attempt: Try): Promise<TryResult> {
-    return this.#routing.watch.send(attempt);
+    return this.#open.wait(attempt, this.#routing.watch.send(attempt));
   }
 
   /** There is no delay until every node has been tried. Between such rounds, uses exponential backoff with jitter. */
-  protected pauseMsAfter({ retryAfterMs }: TryFailure): number {
-    const { table, host } = this.#routing.addresses;
+  protected pauseMsAfter(failure: TryFailure): number {
+    const { addresses } = this.#routing;
+    const { table, host } = addresses;
+    // A node without a leader may be the only one, so its advice does not delay the search for another.
+    this.#failingSinceMs ??= addresses.nowMs();
+    const lacksLeader = failure.code === "no-leader" || failure.code === "indeterminate";
+    const isSearching = lacksLeader && table.wasQuiet && addresses.nowMs() - this.#failingSinceMs < searchMs;
+    const retryAfterMs = isSearching ? undefined : failure.retryAfterMs;
     const [{ count }, candidates] = [this.#failures, table.candidates(false)];
     const pauseMs = backoffMs({ pauses: Math.floor(count / candidates.length), retryAfterMs });
     if (retryAfterMs !== undefined) return pauseMs;
@@ -210,10 +230,12 @@ export class Call {
     const { addresses, options } = this.#routing;
     const { refusedRounds, usesFullTimeout: hasTimeout = false } = options;
     const { isAnyReached: hasListener, count } = this.#failures;
-    // An explicit `refusedRounds` also applies to a cluster that is restarting.
+    // An explicit `refusedRounds` also applies to a cluster that is restarting, and to any endpoints.
     const hasResponded = addresses.respondedAtMs !== undefined && refusedRounds === undefined;
+    const hasEndpoints =
+      addresses.schemes.origins.join() !== localEndpoints.join() && refusedRounds === undefined;
     const countMax = (refusedRounds ?? defaultRefusedRounds) * addresses.usable.length;
-    return count >= countMax && mayFailFast({ hasResponded, hasTimeout, hasListener });
+    return count >= countMax && mayFailFast({ hasEndpoints, hasResponded, hasTimeout, hasListener });
   }
 }
 

@@ -4,6 +4,7 @@
  */
 import type { KeepAliveView } from "../../../api/types.ts";
 import { jitter } from "../transport/host.ts";
+import { slowMs } from "../transport/http-types.ts";
 import { type ApiResponse, viewOf } from "../values/responses.ts";
 import type { Address, AddressFilter } from "./address-table.ts";
 import { type Addresses, clusterQuery, type Try } from "./addresses.ts";
@@ -69,14 +70,19 @@ export class Discovery {
     const [addresses, queries] = [this.#addresses, this.#queries];
     // Two of five nodes may hang, and two full waits would use up a new client's timeout.
     const share = addresses.respondedAtMs === undefined ? 0.5 : 1;
-    for (const [{ state }, { attempt }] of queries)
-      if (state === "unused" && !addresses.isOverdue(attempt, share)) return;
-    const next = addresses.table.nextToOpen(
-      addresses.nowMs(),
-      isUrgent,
-      (each) => !queries.has(each) && matches(each),
-    );
+    const [nowMs, isImpatient] = [addresses.nowMs(), isUrgent && addresses.table.wasQuiet];
+    for (const [address, { attempt }] of queries) {
+      if (address.state !== "unused") continue;
+      if (isImpatient && nowMs - attempt.sentMs >= slowMs) address.recordFailure("silent", nowMs);
+      else if (!addresses.isOverdue(attempt, share)) return;
+    }
+    const next = addresses.table.nextToOpen(nowMs, isUrgent, (each) => !queries.has(each) && matches(each));
     if (next !== undefined) void this.#query(next, query);
+  }
+
+  /** For a lease in danger, whose queries must not wait for each other. */
+  queryUntrusted(): void {
+    for (const each of this.#addresses.table.all) if (!each.isTrusted) void this.#query(each, clusterQuery);
   }
 
   /** A pending TCP connection would keep the process alive. A query with a signal ends with its session. */

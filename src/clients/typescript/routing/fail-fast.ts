@@ -1,6 +1,8 @@
 /** Whether refused connections may end a request early. Pure. See test/conformance/rules/outages.json. */
 
 export interface OutageFacts {
+  /** True unless the endpoints are the default local ones. A sidecar or a cluster may be about to start there. */
+  readonly hasEndpoints: boolean;
   /** A cluster that has responded before is probably restarting. */
   readonly hasResponded: boolean;
   /** True if the application has configured a timeout. */
@@ -9,6 +11,6 @@ export interface OutageFacts {
   readonly hasListener: boolean;
 }
 
-export function mayFailFast({ hasResponded, hasTimeout, hasListener }: OutageFacts): boolean {
-  return !hasResponded && !hasTimeout && !hasListener;
+export function mayFailFast({ hasEndpoints, hasResponded, hasTimeout, hasListener }: OutageFacts): boolean {
+  return !hasEndpoints && !hasResponded && !hasTimeout && !hasListener;
 }

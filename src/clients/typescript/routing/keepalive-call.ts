@@ -47,10 +47,11 @@ export class KeepAliveCall {
     const pendingMs = hedges.map(({ pending }) => nowMs - (pending?.sentMs ?? nowMs));
     for (const { pending } of hedges) {
       if (pending === undefined || nowMs - pending.sentMs < 0.9 * pauseMs) continue;
-      pending.address.recordFailure("silent", nowMs);
-      addresses.host.discardSilent?.(addresses.baseOf(pending.address), 0.9 * pauseMs);
+      addresses.recordSilence(pending, 0.9 * pauseMs);
       this.request.onFailure(pending.address.url, "no response");
     }
+    if (addresses.table.candidates(true).every((each) => this.tried.includes(each)))
+      this.routing.discovery.queryUntrusted();
     const next = nextHedge(pendingMs, nowMs - this.respondedMs);
     if (next.action === "replace") this.#abort(hedges[next.hedge]);
     if (next.action !== "wait" && leftMs > 0) void this.#startHedge(leftMs);

@@ -53,7 +53,8 @@ export class RequestFailures {
   isAnyReached = false;
   /** True if a node queued the request and then failed. */
   wasQueued = false;
-  #isInDoubt = false;
+  /** True if a node may have executed one of the failed tries, or may still do so. */
+  isInDoubt = false;
   /** Origins that would fail the same way on every retry. */
   #permanentlyFailed: Set<string> | undefined;
   /** The last failure of each kind. */
@@ -71,7 +72,7 @@ export class RequestFailures {
     const { kind } = failure;
     const last = this.#last;
     this.count++;
-    this.#isInDoubt ||= mayHaveHappened(failure, hasResponded);
+    this.isInDoubt ||= mayHaveHappened(failure, hasResponded);
     if (failure.via !== undefined) last.unreachedLeader = failure;
     // Keep a member's response in preference to one from a node that is still waiting to join, because that
     // node knows nothing about the cluster.
@@ -101,7 +102,7 @@ export class RequestFailures {
 
   toError(failure: TryFailure, tried: Iterable<string>): NoResponse {
     return new NoResponse(failure, [...tried].sort(), {
-      isInDoubt: this.#isInDoubt,
+      isInDoubt: this.isInDoubt,
       wasQueued: this.wasQueued,
     });
   }

@@ -63,6 +63,10 @@ export interface TryState {
   slow?: () => () => void;
   /** Set by `tryNode`. Ends the try like a timeout. */
   giveUp?: () => void;
+  /** Set by `tryNode`. Leaves the try open until its timeout, unwatched, and lets the process exit meanwhile. */
+  detach?: () => void;
+  /** Set by `tryNode`. */
+  ending?: Ending;
   /** True once a node has queued the claim. */
   isQueued?: boolean;
   /** Called if the TCP connection is slow to open. */
@@ -88,6 +92,7 @@ export async function tryNode(
     abort();
   };
   state.giveUp = giveUp;
+  state.ending = ending;
   // Start the timeout timer only after the try has become slow, because most tries finish sooner.
   const slowAfterMs = Math.min(timeoutMs, slowMs);
   let isSlow = false;
@@ -99,6 +104,13 @@ export async function tryNode(
     stopWatching = state.slow?.();
   };
   let cancelTimer = host.after(slowAfterMs, becomeSlow, isIdle);
+  state.detach = () => {
+    isSlow = true;
+    cancelTimer();
+    if (!state.isQueued) cancelTimer = host.after(timeoutMs - slowAfterMs, giveUp, true);
+    stopWatching?.();
+    ending.detach?.();
+  };
   const queued = (): void => {
     if (isSlow) cancelTimer();
     state.isQueued = true;
@@ -122,8 +134,11 @@ export async function tryNode(
     return classify(origin, received, cluster?.id);
   } catch (error) {
     signal?.throwIfAborted();
-    // The idle connections may be dead too, and trying them one by one would take a timeout each.
-    if (isLate) host.discardSilent?.(origin, timeoutMs);
+    if (isLate) {
+      ending.demote?.();
+      // The idle connections may be dead too, and trying them one by one would take a timeout each.
+      host.discardSilent?.(origin, timeoutMs);
+    }
     return { kind: "failure", failure: failureFromError(origin, error as HttpFailure, isLate) };
   } finally {
     hasEnded = true;

@@ -6,6 +6,9 @@
 /** Separates prompt responses and TCP connections from slow ones. */
 export const slowMs = 250;
 
+/** A connection that has shown no sign of life for this long is not reused. Nodes ping a WebSocket within 50 s. */
+export const idleMsMax = 60_000;
+
 export interface ClientHttpRequest {
   /** If true, waiting for the response does not keep the process alive. */
   readonly isIdle?: boolean | undefined;
@@ -25,11 +28,11 @@ export interface ClientHttpRequest {
    * True if the addressed node must serve the request itself, so no WebSocket is used.
    */
   readonly isDirect?: boolean | undefined;
-  /** The transport sets `ending.end` to a function that aborts the request. */
+  /** The transport sets its functions. */
   readonly ending?: Ending;
   /**
-   * Called when a node keeps the request open because the claim is queued. From then on the request has no
-   * timeout, because pings detect dead connections.
+   * Called when a node reports that it keeps the request open because the claim is queued. From then on the
+   * request has no timeout, because pings detect dead connections.
    */
   readonly queued?: (() => void) | undefined;
 }
@@ -39,7 +42,12 @@ export interface ClientHttpRequest {
  * request.
  */
 export interface Ending {
+  /** Aborts the request. */
   end?: () => void;
+  /** Leaves the request open, but no longer keeps the process alive for it. */
+  detach?: () => void;
+  /** Makes new connections to the host prefer another IP address, and not wait for this request's handshake. */
+  demote?: () => void;
 }
 
 export interface ClientHttpResponse {

@@ -13,13 +13,14 @@ import {
   type TokenSource,
   tokenFor,
 } from "./credentials.ts";
+import { createDial } from "./dialing.ts";
 import type { Handshake } from "./handshakes.ts";
 import { type ClientHttpRequest, type ClientHttpResponse, type HttpFailure, slowMs } from "./http-types.ts";
-import { idleConnections, plainPool, securedPool } from "./pools.ts";
+import { closeExpired, idleConnections, plainPool, securedPool } from "./pools.ts";
 import { setImmediate, setTimeout } from "./timers.ts";
 
 /** Aborting `signal` aborts the request and closes its connection. */
-type OpenOptions = Omit<ClientHttpRequest, "ending"> & {
+type OpenOptions = ClientHttpRequest & {
   readonly signal?: AbortSignal | undefined;
   /** The CA that signs the nodes' certificates, as PEM data or a file path. Default: HOLDFAST_CA. */
   readonly ca?: string | undefined;
@@ -44,9 +45,16 @@ export async function open(
     leaseLeftMs,
     isIdle,
     unreached,
+    ending = {},
   }: OpenOptions = {},
 ): Promise<IncomingMessage> {
   const isSecure = url.startsWith("https:");
+  let outgoing: ClientRequest | undefined;
+  let hasResponse = false;
+  ending.detach = () => {
+    isIdle = true;
+    if (!hasResponse) outgoing?.socket?.unref();
+  };
   await Promise.all([isSecure && reloadCa(ca), reloadToken(given)]);
   const pool = isSecure ? await securedPool(url, caFor(ca)) : plainPool(url);
   signal?.throwIfAborted();
@@ -59,9 +67,8 @@ export async function open(
     ...length,
   };
   return new Promise((resolve, reject) => {
-    let outgoing: ClientRequest | undefined;
+    const dial = createDial(url);
     let isSent = false;
-    let hasResponse = false;
     // If the client tried several addresses and all of them failed, the error has a code but no message.
     const fail = ({ message, code = "" }: NodeJS.ErrnoException): void => {
       reject(Object.assign(new Error(message || code), { code, isSent }) satisfies HttpFailure);
@@ -75,12 +82,13 @@ export async function open(
     };
     const start = (): void => {
       try {
-        outgoing = pool.request(url, { method, headers: allHeaders, agent: pool.agent });
+        outgoing = pool.request(url, { method, headers: allHeaders, agent: pool.agent, ...dial.options });
       } catch (error) {
         return fail(error as Error);
       }
       outgoing.once("socket", (socket) => {
         if (isIdle === true) socket.unref();
+        dial.watch(socket);
         if (!socket.connecting) return connected();
         socket.once(isSecure ? "secureConnect" : "connect", connected);
         if (unreached !== undefined) watchConnect(socket, unreached);
@@ -99,7 +107,12 @@ export async function open(
       outgoing.end(body);
     };
     const handshake: Handshake = { canReuse: true, start };
+    ending.demote = () => {
+      dial.demote();
+      if (outgoing !== undefined) pool.handshakes?.remove(handshake);
+    };
     signal?.addEventListener("abort", abort, { once: true });
+    closeExpired(pool);
     if (pool.handshakes === undefined || leaseLeftMs !== undefined || idleConnections(pool).length > 0)
       start();
     else pool.handshakes.add(handshake);

@@ -5,8 +5,10 @@
 import { Agent, request } from "node:http";
 import type { Socket } from "node:net";
 import { caFor } from "./credentials.ts";
+import type { ClockSample } from "./elapsed.ts";
 import { type Handshakes, handshakesWith } from "./handshakes.ts";
-import { lookup } from "./lookup.ts";
+import { passedMs, readHostClocks } from "./host-clock.ts";
+import { idleMsMax } from "./http-types.ts";
 
 export interface Pool {
   readonly request: typeof request;
@@ -15,8 +17,9 @@ export interface Pool {
   readonly handshakes?: Handshakes;
 }
 
-const agentOptions = { keepAlive: true, timeout: 60_000, lookup };
+const agentOptions = { keepAlive: true, timeout: idleMsMax };
 const pools = new Map<string, Pool>();
+const idleSince = new WeakMap<Socket, ClockSample>();
 
 function keyOf(url: string, ca = ""): string {
   return `${new URL(url).origin} ${ca}`;
@@ -24,7 +27,7 @@ function keyOf(url: string, ca = ""): string {
 
 export function plainPool(url: string): Pool {
   const key = keyOf(url);
-  const pool = pools.get(key) ?? { request, agent: new Agent(agentOptions) };
+  const pool = pools.get(key) ?? { request, agent: timingIdle(new Agent(agentOptions)) };
   pools.set(key, pool);
   return pool;
 }
@@ -38,12 +41,25 @@ export async function securedPool(url: string, ca: string | undefined): Promise<
   return pools.get(key) ?? import("node:https").then((https) => pools.get(key) ?? create(https));
 
   function create(https: Pick<typeof import("node:https"), "Agent" | "request">): Pool {
-    const agent = new https.Agent({ ...agentOptions, ...(ca ? { ca } : {}), maxCachedSessions: 0 });
+    const agent = timingIdle(
+      new https.Agent({ ...agentOptions, ...(ca ? { ca } : {}), maxCachedSessions: 0 }),
+    );
     const pool = { request: https.request, agent, handshakes: handshakesWith(url, ca) };
     agent.on("free", () => idleConnections(pool).length > 0 && pool.handshakes.offerIdle());
     pools.set(key, pool);
     return pool;
   }
+}
+
+function timingIdle(agent: Agent): Agent {
+  return agent.on("free", (socket: Socket) => idleSince.set(socket, readHostClocks()));
+}
+
+/** After a freeze or a suspend, a request can start before the agent's timers have closed these. */
+export function closeExpired(pool: Pool): void {
+  const now = readHostClocks();
+  for (const socket of idleConnections(pool))
+    if (passedMs(idleSince.get(socket) ?? now, now) > idleMsMax) socket.destroy();
 }
 
 export function idleConnections({ agent }: Pool): readonly Socket[] {

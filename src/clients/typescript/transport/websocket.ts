@@ -5,24 +5,22 @@ import type { RawData, WebSocket } from "ws";
 import { clusterHeader, frameProtocol, movedCode, passOnHeader, queuedStatus } from "../../../api/frames.ts";
 import { classify, needsToken } from "./classify.ts";
 import { caFor, recordTokenResult, reloadCa, reloadToken, tokenFor } from "./credentials.ts";
+import { createDial, type Dial } from "./dialing.ts";
 import { handshakesWith } from "./handshakes.ts";
 import type { ClientHost } from "./host.ts";
-import { monotonicMs } from "./host-clock.ts";
+import { monotonicMs, passedMs, readHostClocks } from "./host-clock.ts";
 import { readResponse, watchConnect } from "./http.ts";
-import type { ClientHttpRequest, ClientHttpResponse, HttpFailure } from "./http-types.ts";
-import { lookup } from "./lookup.ts";
-import { clearInterval, clearTimeout, setImmediate, setInterval, setTimeout } from "./timers.ts";
+import {
+  type ClientHttpRequest,
+  type ClientHttpResponse,
+  type HttpFailure,
+  idleMsMax,
+} from "./http-types.ts";
+import { clearInterval, setImmediate, setInterval, setTimeout } from "./timers.ts";
 import { isUnverified } from "./token-fallback.ts";
 
 /** If the upgrade takes longer than this, a proxy is probably blocking WebSockets. */
 const upgradeMsMax = 3_000;
-/** Must exceed the longest time that a node holds an HTTP request open. */
-const queuedMsMax = 30_000;
-/**
- * A port forward without a node behind it resets an upgrade, and then the HTTP request too. That request must
- * not count as queued, or it would be retried for as long as the session lasts.
- */
-const queuedAfterResetMs = 2_000;
 /** How long a connection with an outdated token stays open, while its requests are retried on a new one. */
 const retiredMs = 15_000;
 /** Kept below the nodes' limits, which are 256 requests and at least 64 KiB per frame. */
@@ -36,6 +34,8 @@ interface PendingRequest {
   readonly reject: (failure: unknown) => void;
   /** True once the node has reported that the request is waiting in a queue. */
   isQueued?: boolean;
+  /** True if it keeps the process alive. */
+  isAwaited: boolean;
 }
 
 interface ConnectionParts {
@@ -57,6 +57,7 @@ export class Connection {
   readonly #beatMs: number;
   readonly #trust: Pick<ClientHost, "ca" | "token">;
   readonly #parts: ConnectionParts;
+  readonly #dial: Dial;
   readonly #pending = new Map<number, PendingRequest>();
   /** Frames that have not been sent yet, each with its request number. */
   #unsent: (readonly [number, string])[] = [];
@@ -78,7 +79,7 @@ export class Connection {
   #beatAtMs = 0;
   #isSilent = false;
   /** When the node last sent anything. */
-  #receivedAtMs = monotonicMs();
+  #receivedAt = readHostClocks();
   /** The ID of the node that accepted the handshake. Empty if it is not reported. */
   #node = "";
   #endHandshake = (): void => undefined;
@@ -93,6 +94,7 @@ export class Connection {
     this.#beatMs = beatMs;
     this.#trust = trust;
     this.#parts = parts;
+    this.#dial = createDial(origin);
     // HTTP reports an unusable CA or token.
     this.#connect().catch(() => this.#overHttp(this.#end()));
   }
@@ -101,9 +103,13 @@ export class Connection {
   send(path: string, request: ClientHttpRequest): Promise<ClientHttpResponse> {
     return new Promise((resolve, reject) => {
       const n = ++this.#count;
-      if (request.ending !== undefined) request.ending.end = () => this.#abort(n);
-      if (request.isIdle !== true && this.#awaited++ === 0) this.#socket?.ref();
-      this.#pending.set(n, { path, request, resolve, reject });
+      const pending = { path, request, resolve, reject, isAwaited: request.isIdle !== true };
+      const { ending = {} } = request;
+      ending.end = () => this.#abort(n);
+      ending.detach = () => this.#detach(this.#pending.get(n));
+      ending.demote = this.#demote;
+      if (pending.isAwaited && this.#awaited++ === 0) this.#socket?.ref();
+      this.#pending.set(n, pending);
       this.#unsent.push([n, frameOf(n, path, request)]);
       if (this.#isOpen) this.#flushSoon();
     });
@@ -115,12 +121,28 @@ export class Connection {
     if (!this.#isOpen && this.#pending.size === 0) this.end();
   }
 
+  #detach(pending: PendingRequest | undefined): void {
+    if (pending?.isAwaited !== true) return;
+    pending.isAwaited = false;
+    if (--this.#awaited === 0) this.#socket?.unref();
+  }
+
+  readonly #demote = (): void => {
+    this.#dial.demote();
+    if (this.#socket !== undefined) this.#endHandshake();
+  };
+
   get isResponsive(): boolean {
     return this.#isOpen && !this.isSuspect;
   }
 
   suspectIfSilent(silentMs: number): void {
-    if (monotonicMs() - this.#receivedAtMs >= silentMs) this.isSuspect = true;
+    if (monotonicMs() - this.#receivedAt.monotonicMs >= silentMs) this.isSuspect = true;
+  }
+
+  /** After a freeze or a suspend, a NAT may have dropped the connection without a reset. */
+  drainIfExpired(): void {
+    if (passedMs(this.#receivedAt, readHostClocks()) > idleMsMax) this.drain();
   }
 
   /** Closes the connection once it has no pending request. */
@@ -203,9 +225,12 @@ export class Connection {
         ...(this.#parts.clusterId !== undefined && { [clusterHeader]: this.#parts.clusterId }),
       },
       perMessageDeflate: false,
-      lookup,
+      ...this.#dial.options,
       finishRequest: (request: ClientRequest) => {
         request.once("socket", (socket) => {
+          this.#socket = socket;
+          if (this.#awaited === 0) socket.unref();
+          this.#dial.watch(socket);
           socket.once("connect", () => (this.#isReached = true));
           socket.once(isSecure ? "secureConnect" : "connect", () => this.#awaitUpgrade());
           watchConnect(socket, () => {
@@ -217,13 +242,13 @@ export class Connection {
       skipUTF8Validation: true,
     });
     this.#webSocket = webSocket;
-    webSocket.on("upgrade", ({ socket, headers }: IncomingMessage) => {
-      this.#socket = socket;
+    webSocket.on("upgrade", ({ headers }: IncomingMessage) => {
       this.#node = headers["holdfast-node"]?.toString() ?? "";
       this.#clusterId = headers[clusterHeader]?.toString();
     });
     webSocket.on("open", () => this.#open());
     webSocket.on("message", (bytes: RawData) => this.#handleMessage(String(bytes)));
+    webSocket.on("ping", () => this.#recordReceived());
     webSocket.on("pong", () => this.#recordReceived());
     webSocket.on(
       "unexpected-response",
@@ -232,7 +257,7 @@ export class Connection {
     webSocket.on("error", (error: NodeJS.ErrnoException) => {
       // An intermediary is blocking WebSockets.
       const isBlocked = this.#isReached && !this.#isOpen && error.code === "ECONNRESET";
-      if (isBlocked && !this.#hasEnded) return this.#overHttp(this.#end(), "reset");
+      if (isBlocked && !this.#hasEnded) return this.#overHttp(this.#end());
       this.#fail(failure(error.message || (error.code ?? ""), this.#isOpen, error.code));
     });
     webSocket.on("close", (code: number, reason: Buffer) => this.#closed(code, reason.toString()));
@@ -242,7 +267,8 @@ export class Connection {
     this.#endHandshake();
     const fallBack = (): void => {
       if (this.#isOpen || this.#hasEnded) return;
-      this.#overHttp(this.#end(), "late");
+      this.#dial.demote();
+      this.#overHttp(this.#end(), true);
       this.#webSocket?.terminate();
     };
     setTimeout(() => setImmediate(fallBack), upgradeMsMax).unref();
@@ -260,7 +286,7 @@ export class Connection {
   #recordReceived(): void {
     this.#isSilent = false;
     this.isSuspect = false;
-    this.#receivedAtMs = monotonicMs();
+    this.#receivedAt = readHostClocks();
   }
 
   #open(): void {
@@ -347,7 +373,7 @@ export class Connection {
     const waiting = this.#pending.get(n);
     if (waiting === undefined) return undefined;
     this.#pending.delete(n);
-    if (waiting.request.isIdle !== true && --this.#awaited === 0) this.#socket?.unref();
+    if (waiting.isAwaited && --this.#awaited === 0) this.#socket?.unref();
     if (this.isDraining) this.drain();
     return waiting;
   }
@@ -376,20 +402,10 @@ export class Connection {
     }
   }
 
-  #overHttp(waiting: readonly PendingRequest[], cause?: "late" | "reset"): void {
-    const isReset = cause === "reset";
-    this.#parts.unsupported(cause === "late");
-    for (const { path, request, resolve, reject } of waiting) {
-      // Disable the caller's timeout and apply `queuedMsMax` instead. The node may hold this request open for
-      // up to 25 s, and it sends no "queued" notification over HTTP.
-      const queued = isReset ? setTimeout(() => request.queued?.(), queuedAfterResetMs) : undefined;
-      if (!isReset) request.queued?.();
-      const limit = setTimeout(() => request.ending?.end?.(), queuedMsMax);
-      this.#parts
-        .sendOverHttp(this.origin + path, request)
-        .finally(() => [queued, limit].forEach(clearTimeout))
-        .then(resolve, reject);
-    }
+  #overHttp(waiting: readonly PendingRequest[], isLate = false): void {
+    this.#parts.unsupported(isLate);
+    for (const { path, request, resolve, reject, isAwaited } of waiting)
+      this.#parts.sendOverHttp(this.origin + path, { ...request, isIdle: !isAwaited }).then(resolve, reject);
   }
 
   #closed(code: number, reason: string): void {

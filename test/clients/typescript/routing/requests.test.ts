@@ -1,4 +1,5 @@
 import { afterEach, beforeEach, describe, expect, it, vi } from "vitest";
+import { localEndpoints } from "../../../../src/api/endpoints.ts";
 import { connect } from "../../../../src/cli/http-client.ts";
 import { createHoldfastOn } from "../../../../src/clients/typescript/holdfast.ts";
 import { failureOf as failureOfRequest } from "../../../../src/clients/typescript/protocol/claims.ts";
@@ -66,16 +67,30 @@ const refuseConnection = (): Promise<never> =>
 const ok: ClientHttpResponse = { status: 200, headers: { "holdfast-node": "n1" }, text: "{}" };
 
 describe("when every endpoint refuses connections", () => {
-  it("each request fails independently and lists the endpoints it tried", async () => {
+  it("a request to configured endpoints succeeds at a sidecar that starts 8 s late", async () => {
+    let isUp = false;
+    const host = { ...fakeTimeHost, exchange: () => (isUp ? Promise.resolve(ok) : refuseConnection()) };
+    const requests = createRequests({ endpoints: localEndpoints.slice(0, 1), timeoutMs: 10_000, host });
+
+    const response = requests.request(listLocks);
+    await vi.advanceTimersByTimeAsync(8_000);
+    isUp = true;
+    await vi.advanceTimersByTimeAsync(2_000);
+
+    expect(await response).toMatchObject({ status: 200 });
+  });
+
+  it("each request to the default endpoints fails early and lists them", async () => {
     const host = { ...fakeTimeHost, exchange: refuseConnection };
-    const requests = createRequests({ endpoints: three, timeoutMs: 600_000, host });
+    const requests = createRequests({ endpoints: localEndpoints, timeoutMs: 600_000, host });
 
     const failed = Promise.all(
       [1, 2].map(() => requests.request(listLocks).catch((error: unknown) => error)),
     );
     await vi.advanceTimersByTimeAsync(10_000);
 
-    for (const error of await failed) expect(error).toMatchObject({ tried: three, isInDoubt: false });
+    for (const error of await failed)
+      expect(error).toMatchObject({ tried: localEndpoints, isInDoubt: false });
   });
 
   it("a request with refusedRounds: 1 fails after one attempt per endpoint", async () => {

@@ -22,6 +22,8 @@ public final class KeepAliveTest {
 
   private volatile int keepAliveNodes = 3;
   private volatile int leaseMs = 60_000;
+  /** The node reports that it is the only member, so its address is not shared. */
+  private volatile boolean isOnlyMember;
 
   /** Grants every request. */
   private final class Node implements AutoCloseable {
@@ -41,6 +43,9 @@ public final class KeepAliveTest {
       }
       String body = "{'sessionRef':'s','state':'held','fence':1,'resources':[{'lock':'a'}],'clusterId':'c',"
           + "'renewAfterMs':20,'leaseMs':" + leaseMs + ",'keepAliveNodes':" + keepAliveNodes + "}";
+      if (isOnlyMember && request.startsWith("GET /v1/cluster ")) {
+        body = "{'clusterId':'c','leader':'n1','members':[{'id':'n1'}]}";
+      }
       String headers = "Holdfast-Node: n" + mock.port() + "\r\n";
       return MockNode.response(200, body.replace('\'', '"')).replace(MockNode.NODE, headers);
     }
@@ -96,6 +101,7 @@ public final class KeepAliveTest {
 
   @Test
   public void retriesARejectedKeepAliveOnItsConnection() throws Exception {
+    isOnlyMember = true;
     for (String failure : List.of(NO_LEADER, "HTTP/1.1 502 X\r\nContent-Length: 0\r\n\r\n")) {
       try (Node node = new Node(); Holdfast client = connect(node)) {
         client.acquire("a");
@@ -105,6 +111,19 @@ public final class KeepAliveTest {
         node.awaitRenewals(4);
         expect(before, node.mock.connections.size());
       }
+    }
+  }
+
+  @Test
+  public void rotatesASharedAddressWithoutALeaderButNotForEveryRetry() throws Exception {
+    try (Node node = new Node(); Holdfast client = connect(node)) {
+      client.acquire("a");
+      node.awaitRenewals(3);
+      int before = node.mock.connections.size();
+      node.failure = NO_LEADER;
+      node.awaitRenewals(5);
+      int added = node.mock.connections.size() - before;
+      expect(true, added == 2 || added == 3); // The third follows after a second.
     }
   }
 

@@ -99,6 +99,31 @@ public final class TransportTest {
   }
 
   @Test
+  public void leavesAnAddressOfANameThatHangsAfterItHasResponded() throws Exception {
+    setHost("hang.test", "127.0.0.1", "127.0.0.2");
+    AtomicReference<String> response = new AtomicReference<>(OK);
+    try (MockNode first = new MockNode(request -> response.get());
+        MockNode second = new MockNode("127.0.0.2", first.port(), request -> OK);
+        Holdfast client = connect("hang.test:" + first.port())) {
+      expect(List.of(7L, 7L), List.of(fence(client), fence(client)));
+      response.set("");
+      expect(7L, fence(client));
+      expect(List.of(1, 1), List.of(first.connections.size(), second.requests.size()));
+    }
+  }
+
+  @Test
+  public void leavesAnAddressOfANameThatHasNoLeader() throws Exception {
+    setHost("part.test", "127.0.0.1", "127.0.0.2");
+    try (MockNode first = new MockNode(request -> response(503, "{\"code\":\"no-leader\"}"));
+        MockNode second = new MockNode("127.0.0.2", first.port(), request -> OK);
+        Holdfast client = connect("part.test:" + first.port())) {
+      expect(7L, fence(client));
+      expect(List.of(1, 1), List.of(first.requests.size(), second.requests.size()));
+    }
+  }
+
+  @Test
   public void followsANameThatMovesAlthoughTheJVMCachesAddressesForever() throws Exception {
     setHost("move.test", "127.0.0.1");
     MockNode before = new MockNode(request -> OK);

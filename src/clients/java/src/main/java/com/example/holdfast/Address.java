@@ -18,10 +18,15 @@ final class Address {
     SILENT
   }
 
+  /** This many rotations need no pause, because two of five nodes may be sick. */
+  private static final int FREE_ROTATIONS = 2;
+
   final String url;
   State state = State.UNUSED;
   /** It is configured, or a node of this cluster has responded there. */
   boolean isTrusted;
+  /** It may lead to several nodes, like a host name or a load balancer. */
+  boolean isShared = true;
   /** The ID of the node that last responded there, or that advertises it. */
   String node = "";
   /** The term of its last success. */
@@ -29,6 +34,9 @@ final class Address {
   /** Higher if a keepalive went there more recently. */
   long turn;
   long failedAt = Long.MIN_VALUE / 2;
+  /** Since its last success. */
+  int rotations;
+  private long rotateAt;
 
   // The table's rules do not read the rest.
   HoldfastException failure;
@@ -59,6 +67,19 @@ final class Address {
 
   boolean isQueried() {
     return query != null && query.scope.isOpen();
+  }
+
+  /**
+   * Follows a response without a leader. Returns true if a new connection should look for another node. Without a
+   * quorum, all nodes respond like that, so the pauses grow.
+   */
+  boolean mayRotate(long now) {
+    if (!isShared || rotations >= FREE_ROTATIONS && now < rotateAt) {
+      return false;
+    }
+    rotations++;
+    rotateAt = now + Math.min(AddressTable.SLOW_MS << Math.min(rotations, 16), AddressTable.RECONNECT_MS);
+    return true;
   }
 
   void recordFailure(State result, long now, HoldfastException why) {

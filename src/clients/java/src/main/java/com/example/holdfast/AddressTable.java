@@ -14,10 +14,10 @@ import java.util.function.Predicate;
 final class AddressTable {
   /** Separates prompt responses from slow ones. */
   static final long SLOW_MS = 250;
+  /** How long an address rests after a failure, unless a request needs it. */
+  static final long RECONNECT_MS = 10_000;
 
   private static final int ROTATION_MAX = 3;
-  /** How long an address rests after a failure, unless a request needs it. */
-  private static final long RECONNECT_MS = 10_000;
   /** Without a quiet moment, the second connection opens within the default TTL, and the third within a minute. */
   private static final long SECOND_MS = 15_000;
   private static final long THIRD_MS = 45_000;
@@ -31,8 +31,10 @@ final class AddressTable {
   int size;
   /** The last short try was served promptly. */
   boolean isQuiet;
+  /** The cluster was quiet when it last served a request. A slow try then suggests a sick node. */
+  boolean wasQuiet;
 
-  /** How long that try took. */
+  /** How long the last short try took. */
   private long latencyMs;
   /** Until then, a prompt response does not count as a quiet moment. */
   private long calmAt;
@@ -58,6 +60,7 @@ final class AddressTable {
   void recordSuccess(Address address, long seenTerm, String seenLeader) {
     address.state = Address.State.UP;
     address.term = seenTerm;
+    address.rotations = 0;
     if (seenTerm > term || seenTerm == term && !seenLeader.isEmpty()) {
       term = seenTerm;
       leader = seenLeader;
@@ -71,6 +74,14 @@ final class AddressTable {
     if (!isQuiet) {
       calmAt = Math.max(calmAt, now + Math.min(10 * Math.max(ms, SLOW_MS), RECONNECT_MS));
     }
+  }
+
+  /**
+   * Follows {@link #recordLatency} after a final response or {@code overloaded}, but not after a sick node's error. A
+   * prompt keepalive or query cannot show that an overload has ended.
+   */
+  void recordLoad(boolean isBackground, long now) {
+    wasQuiet = isQuiet && (wasQuiet || !isBackground || now >= calmAt);
   }
 
   /** Returns the matching addresses, best first. */

@@ -15,8 +15,8 @@ final class Backoff {
   }
 
   /** Returns true if refused connections may end a request before its timeout. See outages.json. */
-  static boolean mayFailFast(boolean hasResponded, boolean hasTimeout, boolean hasListener) {
-    return !hasResponded && !hasTimeout && !hasListener;
+  static boolean mayFailFast(boolean hasEndpoints, boolean hasResponded, boolean hasTimeout, boolean hasListener) {
+    return !hasEndpoints && !hasResponded && !hasTimeout && !hasListener;
   }
 
   /** An election is usually over within five seconds. */

@@ -8,7 +8,8 @@ import java.util.function.Consumer;
 
 /**
  * The send loop. Retries one request, unchanged, until a response is final or its timeout has passed. Follows
- * redirects, and tries another node after a failure. Confined to the loop.
+ * redirects, and tries another node after a failure. After a resend, the first final response counts, so a resend never
+ * makes a slow request slower. Confined to the loop.
  */
 class Call {
   static final long RETRY_MS = 200;
@@ -29,11 +30,15 @@ class Call {
   private final long timeoutMs;
   /** Endpoints that will always fail in the same way. */
   private final Set<String> permanentlyFailed = new HashSet<>();
+  /** Its tries that may be in flight, including a batch. */
+  private final List<Try> open = new ArrayList<>();
   /** The address for the next try, or null if the table chooses it. */
   private Address target;
   private int redirects;
   private long firstPauseAt;
   private HoldfastException failure;
+  /** The result if no other node reports a leader in time, or null. */
+  private Response leaderless;
   private boolean isRetried;
   /** Some endpoint has done more than refuse the connection. */
   private boolean hasListener;
@@ -70,20 +75,27 @@ class Call {
     if (isRetried && request.heldMs > 0 && request.path.startsWith("/v1/claims/")) {
       latest.term = 0; // The node may already proxy to a new leader, where abandoning the poll would cancel the claim.
     }
-    recordTried(address);
+    recordTry(latest);
     latest.start();
     if (!request.isRenewal) {
-      cluster.failover.watch(latest);
+      cluster.failover.watch(latest.resendable(this::mayResend, response -> handleLate(address, response)));
     }
   }
 
   boolean isPending() {
-    return latest != null && latest.scope.isOpen();
+    return latest != null && latest.awaited.isOpen();
   }
 
-  void recordTried(Address address) {
-    tried.remove(address);
-    tried.add(address);
+  void recordTry(Try attempt) {
+    tried.remove(attempt.address);
+    tried.add(attempt.address);
+    open.removeIf(each -> !each.scope.isOpen());
+    open.add(attempt);
+  }
+
+  boolean mayResend() {
+    open.removeIf(each -> !each.scope.isOpen());
+    return open.size() < Resends.OPEN_TRIES_MAX && Resends.mayResend(request);
   }
 
   /** Returns true if the request belongs to a session of a cluster that has been replaced. */
@@ -102,6 +114,8 @@ class Call {
     if (response.reason().equals("version") && Clock.now() - begun < Math.min(timeoutMs - RETRY_MS, 5_000)) {
       target = address;
       scope.after(RETRY_MS, this::enqueue); // A new cluster rejects newer fields until all members have reported.
+    } else if (lacksLeader(response)) {
+      seekLeader(address, response);
     } else if (response.verdict == Verdict.FINAL) {
       if (request.isQueued()) {
         cluster.queue.servedAt = Clock.now();
@@ -115,6 +129,18 @@ class Call {
         target = address; // A handshake would only add to the overload.
       }
       handleFailure(address.url, response);
+    }
+  }
+
+  /** Takes the result of a try that was left. Unless it ends the request, the latest try decides what follows. */
+  void handleLate(Address address, Response response) {
+    boolean isDecisive = response.verdict == Verdict.FINAL && !Verdict.needsToken(response)
+        && !response.reason().equals("version") && !lacksLeader(response);
+    if (isDecisive && scope.isOpen()) {
+      if (isPending()) {
+        latest.leave();
+      }
+      handle(address, response);
     }
   }
 
@@ -146,6 +172,22 @@ class Call {
       cluster.queue.add(this);
     } else {
       attempt(() -> {});
+    }
+  }
+
+  private boolean lacksLeader(Response response) {
+    return request.needsLeader && response.isOk() && response.body.string("leader").isEmpty();
+  }
+
+  /** Continues at an address that may lead to a node which the request has not tried. */
+  private void seekLeader(Address address, Response view) {
+    leaderless = view;
+    List<Address> untried = nodes.table.ranked(each -> each.state != Address.State.SILENT && !tried.contains(each));
+    if (view.hasRotated || !untried.isEmpty()) {
+      target = view.hasRotated ? address : untried.get(0);
+      enqueue();
+    } else {
+      finish(view);
     }
   }
 
@@ -199,16 +241,19 @@ class Call {
     }
     long pauseMs = pauseMsAfter(response, !tried.containsAll(nodes.table.candidates(request.isRenewal)));
     pauses += pauseMs > 0 ? 1 : 0;
-    scope.after(pauseMs, this::enqueue);
+    // The node may only be slow, and a request for each operation of a batch would then add to the load.
+    boolean isBatchable = response.isAbandoned && request.operation != null;
+    scope.after(pauseMs, isBatchable ? () -> cluster.queue.addBatchable(this) : this::enqueue);
   }
 
   /**
    * Detects a misconfiguration before any node has responded: all endpoints fail permanently, or nothing has listened
-   * for two seconds and the application has set no timeout.
+   * at the default ones for two seconds and the application has set no timeout.
    */
   private boolean isFutile() {
-    boolean isAbsent =
-        Backoff.mayFailFast(nodes.hasResponded(), cluster.hasOwnTimeout, hasListener) && Clock.now() - begun > 2_000;
+    boolean hasEndpoints = !nodes.given.equals(Nodes.DEV_ENDPOINTS);
+    boolean isAbsent = Backoff.mayFailFast(hasEndpoints, nodes.hasResponded(), cluster.hasOwnTimeout, hasListener)
+        && Clock.now() - begun > 2_000;
     return isAbsent || (!nodes.hasResponded() && permanentlyFailed.containsAll(nodes.given));
   }
 
@@ -226,6 +271,10 @@ class Call {
   }
 
   private void giveUp() {
+    if (leaderless != null) {
+      finish(leaderless);
+      return;
+    }
     String why = isPending() ? Response.silent(latest.address.url).error().getMessage() : "no node responded in time";
     if (failure != null) {
       String advice = "; start a cluster with `holdfast dev`, or list its nodes in HOLDFAST_ENDPOINTS";

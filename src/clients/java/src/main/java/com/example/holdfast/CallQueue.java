@@ -10,7 +10,8 @@ import java.util.stream.Collectors;
 /**
  * Limits the short requests in flight, and so their threads and connections. Acquires and releases that queue up are
  * sent as one batch, because a request costs both sides more CPU time than an operation does.
- * Releases go first, and have reserved capacity. Retries are never batched. Confined to the loop.
+ * Releases go first, and have reserved capacity. Retries are batched only if the failover watch has caused them. A try
+ * or batch that is left no longer counts. Confined to the loop.
  */
 final class CallQueue {
   private static final int CALLS_MAX = 16;
@@ -153,25 +154,22 @@ final class CallQueue {
       return;
     }
     Address address = cluster.nodes.table.up().get(0);
-    calls.forEach(call -> call.recordTried(address));
     List<Object> operations = calls.stream().map(call -> call.request.operation).collect(Collectors.toList());
     Request request = Request.post("/v1/batch", Map.of("operations", operations));
-    cluster.failover.watch(new Try(cluster, address, request, scope, response -> {
+    Try batch = new Try(cluster, address, request, scope, response -> {
       done.run();
       distribute(address, response, calls);
-    }).start());
+    });
+    batch.resendable(() -> calls.stream().allMatch(Call::mayResend), late -> distributeLate(address, late, calls));
+    calls.forEach(call -> call.recordTry(batch));
+    cluster.failover.watch(batch.start());
   }
 
   private void distribute(Address address, Response batch, List<Call> calls) {
     List<Json> results = batch.body.list("results");
     for (int i = 0; i < calls.size(); i++) {
       Call call = calls.get(i);
-      Json result = i < results.size() ? results.get(i) : Json.EMPTY;
-      Response response = new Response((int) result.number("status"), result.get("body"));
-      response.node = batch.node;
-      response.term = batch.term;
-      response.isRetried = batch.isRetried;
-      response.verdict = Verdict.of(response, cluster.idCheck.current.id, false);
+      Response response = responseOf(batch, i < results.size() ? results.get(i) : Json.EMPTY);
       if (!call.scope.isOpen()) {
         continue;
       }
@@ -184,5 +182,23 @@ final class CallQueue {
         call.retryAlone(); // The transport then replaces a rejected token.
       }
     }
+  }
+
+  /** The calls of a batch that was left have been resent, and may have their results by now. */
+  private void distributeLate(Address address, Response batch, List<Call> calls) {
+    List<Json> results = batch.verdict == Verdict.FINAL ? batch.body.list("results") : List.of();
+    for (int i = 0; i < Math.min(calls.size(), results.size()); i++) {
+      calls.get(i).handleLate(address, responseOf(batch, results.get(i)));
+    }
+  }
+
+  private Response responseOf(Response batch, Json result) {
+    Response response = new Response((int) result.number("status"), result.get("body"));
+    response.node = batch.node;
+    response.term = batch.term;
+    response.sentAt = batch.sentAt;
+    response.isRetried = batch.isRetried;
+    response.verdict = Verdict.of(response, cluster.idCheck.current.id, false);
+    return response;
   }
 }

@@ -30,6 +30,8 @@ final class Connection {
   final InetAddress address;
   HttpReader reader;
   long idleSince;
+  /** When its last request was sent. The response may have arrived at any time since, if the process was frozen. */
+  long sentAt = Clock.now();
   /** When the pending TCP connect began. */
   volatile long connectingSince = Long.MAX_VALUE;
 
@@ -86,6 +88,7 @@ final class Connection {
 
   /** Returns when the response has started to arrive. */
   void send(byte[] request) throws IOException {
+    sentAt = Clock.now();
     out.write(request);
     out.flush();
     reader.awaitResponse();

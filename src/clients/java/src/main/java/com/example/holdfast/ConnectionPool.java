@@ -10,6 +10,8 @@ final class ConnectionPool {
   private static final int IDLE_MAX = 24;
   /** Shorter than the idle limits of common load balancers, which drop connections silently. */
   private static final long IDLE_MS = 50_000;
+  /** The same for the time since a request, which includes a long poll. */
+  private static final long SILENT_MS = IDLE_MS + Request.POLL_MS;
 
   final Origin origin;
   final Resolver resolver;
@@ -26,9 +28,13 @@ final class ConnectionPool {
     resolver = new Resolver(origin.host, workers);
   }
 
-  /** Returns null if there is no idle connection. */
+  /** Returns null if there is no idle connection. Checks ages here, because no timer runs during a suspend. */
   synchronized Connection take() {
-    closeIdle(Clock.now() - IDLE_MS);
+    long now = Clock.now();
+    closeIdle(now - IDLE_MS);
+    while (!idle.isEmpty() && now - idle.getFirst().sentAt >= SILENT_MS) {
+      idle.removeFirst().close();
+    }
     return idle.pollFirst();
   }
 

@@ -62,12 +62,22 @@ final class Discovery {
 
   /** Opens the best matching address, unless another one is still within its time. */
   void connect(boolean isUrgent, Predicate<Address> matches) {
-    List<Address> busy = nodes.table.ranked(Address::isQueried);
+    long now = Clock.now();
     // Two of five nodes may hang, and two full waits would use up a new client's timeout.
     double share = nodes.hasResponded() ? 1 : 0.5;
-    if (busy.stream().allMatch(each -> each.state != Address.State.UNUSED || each.query.hasUsed(share))) {
-      nodes.table.nextToOpen(Clock.now(), isUrgent, matches.and(each -> !each.isQueried())).ifPresent(this::maybeQuery);
+    for (Address busy : nodes.table.ranked(each -> each.isQueried() && each.state == Address.State.UNUSED)) {
+      if (isUrgent && nodes.table.wasQuiet && now - busy.query.sent >= AddressTable.SLOW_MS) {
+        busy.recordFailure(Address.State.SILENT, now, Response.silent(busy.url).error());
+      } else if (!busy.query.hasUsed(share)) {
+        return;
+      }
     }
+    nodes.table.nextToOpen(now, isUrgent, matches.and(each -> !each.isQueried())).ifPresent(this::maybeQuery);
+  }
+
+  /** For a lease in danger, whose queries must not wait for each other. */
+  void queryUntrusted() {
+    nodes.table.ranked(each -> !each.isTrusted).forEach(this::maybeQuery);
   }
 
   void query(Address address, Consumer<Response> then) {

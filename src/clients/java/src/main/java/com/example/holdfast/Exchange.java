@@ -15,10 +15,15 @@ final class Exchange {
   boolean isResent;
   /** The time from which the timeout counts. */
   volatile long sentAt = Clock.now();
+  /** Its request has moved on, so no other one waits for its handshake. */
+  volatile boolean isLeft;
 
   private final ConnectionPool pool;
   private final Request request;
   private Connection current;
+  /** The IP address of its latest connection, or null. */
+  private volatile InetAddress peer;
+  private volatile boolean isAwaitingTurn;
   private volatile boolean isCanceled;
 
   Exchange(ConnectionPool pool, Request request) {
@@ -59,6 +64,21 @@ final class Exchange {
     pool.handshakes.endTurn(this);
   }
 
+  /** Returns false if it is only waiting for another handshake, and so has no progress to keep. Never blocks. */
+  boolean leave() {
+    isLeft = true;
+    boolean hasProgress = !isAwaitingTurn;
+    pool.handshakes.endTurn(this);
+    return hasProgress;
+  }
+
+  /** Makes new connections prefer another IP address. */
+  void demote() {
+    if (peer != null) {
+      pool.resolver.demote(peer);
+    }
+  }
+
   /** Returns the age of the pending TCP connect, or at most 0. */
   synchronized long connectingMs() {
     return current == null ? 0 : Clock.now() - current.connectingSince;
@@ -66,7 +86,15 @@ final class Exchange {
 
   /** Returns null if the request may open a new connection. */
   private Connection takeIdleOrAwaitTurn() throws IOException {
-    return pool.origin.isTls && !request.isRenewal ? pool.handshakes.await(this, pool) : pool.take();
+    if (!pool.origin.isTls || request.isRenewal) {
+      return pool.take();
+    }
+    isAwaitingTurn = true;
+    try {
+      return pool.handshakes.await(this, pool);
+    } finally {
+      isAwaitingTurn = false;
+    }
   }
 
   /** Returns false if the node has closed the idle connection. Resending is safe: all requests are idempotent. */
@@ -104,6 +132,7 @@ final class Exchange {
   private synchronized void attach(Connection connection) throws SocketException {
     detach(false);
     current = connection;
+    peer = connection.address;
     checkNotCanceled();
   }
 

@@ -4,11 +4,13 @@ import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Set;
+import java.util.stream.Collectors;
 
 /**
  * A dead machine refuses nothing, so requests to it would wait for their timeouts. While tries at an address are slow,
  * this class keeps one long poll at another node. That node responds when it knows the leader of a later term, or when
- * the slow one has gone silent. Confined to the loop.
+ * the slow one has gone silent. A short request that may be resent does not wait for that. Confined to the loop.
  */
 final class FailoverWatch {
   /** From "Redirects and consistency" in the HTTP API reference. */
@@ -26,9 +28,9 @@ final class FailoverWatch {
     nodes = cluster.nodes;
   }
 
-  /** Abandons the try if its node is found to be dead or deposed. */
+  /** Abandons the try if its node is found to be dead or deposed, and lets its request move on if it is overdue. */
   void watch(Try attempt) {
-    attempt.scope.after(AddressTable.SLOW_MS, () -> {
+    attempt.awaited.after(AddressTable.SLOW_MS, () -> {
       boolean isFirst = !slow.containsKey(attempt.address);
       slow.computeIfAbsent(attempt.address, unused -> new ArrayList<>()).add(attempt);
       if (isFirst) {
@@ -40,40 +42,49 @@ final class FailoverWatch {
   private void check(Address address) {
     List<Try> tries = slow.get(address);
     List<Address> others = nodes.table.ranked(each -> each.isOpen() && !each.isSameNode(address));
-    for (Try each : tries) {
-      // Another node can take these over without losing work: an unsent try, and a new client's query.
-      boolean isRaced = each.isUnreached() || each.request.isDiscovery && each.isOverdue();
-      if (isRaced && !others.isEmpty() && !address.isOpen()) {
-        each.abandon();
-      }
+    tries.removeIf(each -> !each.awaited.isOpen());
+    polls.values().removeIf(each -> !each.scope.isOpen() && Clock.now() - each.sent >= AddressTable.SLOW_MS);
+    if (others.isEmpty() && !tries.isEmpty()) {
+      maybeConnectBeside(address, tries);
     }
-    tries.removeIf(each -> !each.scope.isOpen());
-    polls.values().removeIf(each -> !each.scope.isOpen());
+    tries.forEach(each -> maybeMoveOn(each, !others.isEmpty()));
+    tries.removeIf(each -> !each.awaited.isOpen());
     if (tries.isEmpty()) {
       slow.remove(address);
       return;
     }
-    if (others.isEmpty()) {
-      maybeConnectBeside(address, tries);
-    } else if (mayPoll(address)) {
-      poll(address, others.get(0), tries.stream().mapToLong(each -> each.term).min().getAsLong());
+    if (!others.isEmpty() && mayPoll(address)) {
+      poll(address, others.get(0), tries);
     }
-    long pauseMs = address.isOpen() ? AddressTable.SLOW_MS : AddressTable.SLOW_MS / 4;
-    new Scope(cluster.threads).after(pauseMs, () -> check(address));
+    boolean isUrgent = !address.isOpen() || tries.stream().anyMatch(each -> each.isImpatient);
+    new Scope(cluster.threads).after(isUrgent ? AddressTable.SLOW_MS / 4 : AddressTable.SLOW_MS, () -> check(address));
   }
 
-  /** A new client's slow call is no reason, because its whole fleet may be starting. */
+  /** A patient call that is not overdue is no reason, because the client's whole fleet may be starting. */
   private void maybeConnectBeside(Address address, List<Try> tries) {
     boolean hasPoll = tries.stream().anyMatch(each -> each.request.heldMs > 0);
-    boolean isSettled = Clock.now() - nodes.respondedAt > Try.OVERDUE_MS_MAX;
-    // A retry after a timeout has no time left to become overdue.
-    boolean isLate = !nodes.hasResponded() && !nodes.table.ranked(each -> each.state == Address.State.SILENT).isEmpty();
+    // A retry after a timeout may have no time left to become overdue.
+    boolean isLate = !address.isOpen() && nodes.table.all.stream().anyMatch(each -> each.state == Address.State.SILENT);
     if (hasPoll && nodes.discoverAt == 0) { // Its first request is a long poll.
       cluster.discovery.maybeRefresh(address);
     } else if (isLate || tries.stream().anyMatch(Try::isOverdue)) {
       cluster.discovery.connect(true, each -> !each.isSameNode(address));
-    } else if (address.isOpen() && (hasPoll || isSettled) && mayPoll(address)) {
+    } else if (address.isOpen() && (hasPoll || nodes.table.wasQuiet) && mayPoll(address)) {
       cluster.discovery.maybeGrow(2);
+    }
+  }
+
+  /** Lets the request of an overdue try go on to its next one. At an open address, a patient try is just slow. */
+  private static void maybeMoveOn(Try attempt, boolean isOtherOpen) {
+    Address address = attempt.address;
+    boolean hasAlternative = attempt.isImpatient ? isOtherOpen || address.isShared : isOtherOpen && !address.isOpen();
+    if (!hasAlternative || !attempt.isOverdue()) {
+      return;
+    }
+    if (!attempt.isUnreached()) {
+      attempt.maybeResend();
+    } else if (isOtherOpen) { // It is unsent, so any request may move on.
+      attempt.abandon();
     }
   }
 
@@ -82,8 +93,10 @@ final class FailoverWatch {
     return Clock.now() >= pollAt && !polls.containsKey(address);
   }
 
-  private void poll(Address address, Address other, long afterTerm) {
-    String member = address.node.isEmpty() ? "" : "&member=" + Request.escape(address.node);
+  private void poll(Address address, Address other, List<Try> tries) {
+    long afterTerm = tries.stream().mapToLong(each -> each.term).min().getAsLong();
+    String node = tries.get(0).node();
+    String member = node.isEmpty() ? "" : "&member=" + Request.escape(node);
     Request request = Request.discovery("?afterTerm=" + afterTerm + "&pollMs=" + Request.POLL_MS + member);
     polls.put(address, new Try(cluster, other, request.held(Request.POLL_MS), cluster.background, response -> {
       if (response.hasCode("invalid") || response.reason().equals("watchers")) { // The node is too old, or too busy.
@@ -98,12 +111,15 @@ final class FailoverWatch {
   private void handleView(Address address, Json view) {
     long term = view.number("term");
     String leader = view.string("leader");
-    boolean isSilent = view.list("members").stream()
-        .filter(each -> each.string("id").equals(address.node))
-        .anyMatch(each -> each.string("state").equals("down") || each.number("lastContactMs") >= SILENT_FOLLOWER_MS);
+    Set<String> silent = view.list("members").stream()
+        .filter(each -> each.string("state").equals("down") || each.number("lastContactMs") >= SILENT_FOLLOWER_MS)
+        .map(each -> each.string("id"))
+        .collect(Collectors.toSet());
     for (Try each : slow.getOrDefault(address, List.of())) {
-      boolean mayHaveLed = each.leader.isEmpty() || address.node.isEmpty() || address.node.equals(each.leader);
-      if (!address.node.equals(leader) && (isSilent || each.term > 0 && term > each.term && mayHaveLed)) {
+      String node = each.node();
+      boolean mayHaveLed = each.leader.isEmpty() || node.isEmpty() || node.equals(each.leader);
+      boolean isDeposed = each.term > 0 && term > each.term && mayHaveLed;
+      if (each.awaited.isOpen() && !node.equals(leader) && (silent.contains(node) || isDeposed)) {
         each.abandon();
       } else if (term > each.term) {
         each.term = term;

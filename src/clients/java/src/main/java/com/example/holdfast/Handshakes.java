@@ -23,7 +23,7 @@ final class Handshakes {
       if (idle != null) {
         return idle;
       } else if (leftMs <= 0) {
-        current = exchange;
+        current = exchange.isLeft ? null : exchange;
         until = Clock.now() + TURN_MS;
         return null;
       }

@@ -285,14 +285,15 @@ public final class Holdfast implements AutoCloseable {
   }
 
   /**
-   * Checks that a node responds within two seconds and knows a leader. Use it in an application's health check.
+   * Checks that a node responds within two seconds and knows a leader. If one knows none, it tries the others. Use it
+   * in an application's health check.
    *
    * @throws InterruptedException if the thread is interrupted
    * @throws HoldfastException with the reason, if the check fails
    */
   public void checkHealth() throws InterruptedException {
     Sessions sessions = acquirer.sessions;
-    Response response = sessions.cluster.await(Request.cluster("").timeout(2_000), sessions.scopeForCaller());
+    Response response = sessions.cluster.await(Request.health(), sessions.scopeForCaller());
     if (!response.isOk()) {
       throw response.error();
     }

@@ -41,7 +41,7 @@ final class KeepAliveCall {
         recordFailure(address.url, response);
       }
       if (response.verdict == Verdict.FINAL) {
-        session.handleRenewal(latest.sent, response);
+        session.handleRenewal(response.sentAt, response);
       }
       if (!scope.isOpen()) { // The response has ended the session.
         KeepAliveCall.this.finish(response);
@@ -90,6 +90,9 @@ final class KeepAliveCall {
     }
     if (!hedges.isEmpty()) {
       session.maybeWarn();
+      if (started.containsAll(session.cluster.nodes.table.candidates(true))) {
+        session.cluster.discovery.queryUntrusted();
+      }
     }
     int index = Hedges.next(agesMs, now - respondedAt);
     if (index != Hedges.WAIT) {

@@ -20,14 +20,13 @@ final class Nodes {
   long configurationIndex;
   /** When to fetch them again. */
   long discoverAt;
-  /** The time of the first response. */
-  long respondedAt = Long.MAX_VALUE;
   /** A node has sent Holdfast-Cluster, and so is not older than 0.5.0. Safe on any thread. */
   volatile boolean hasNewNode;
 
   /** The endpoints to use if the cluster has no TLS. Null once that is ruled out. */
   private List<String> plainOrigins;
   private boolean hasFallenBack;
+  private boolean hasResponded;
 
   /** {@code isSecured} means that a token or a CA is configured, so that a missing scheme means HTTPS. */
   Nodes(String endpoints, boolean isSecured) {
@@ -69,7 +68,11 @@ final class Nodes {
   }
 
   boolean hasResponded() {
-    return respondedAt != Long.MAX_VALUE;
+    return hasResponded;
+  }
+
+  void recordResponse() {
+    hasResponded = true;
   }
 
   /** A cluster without TLS ignores tokens, so an endpoint that only pretends to be one gains nothing. */
@@ -114,6 +117,10 @@ final class Nodes {
         known.add(origin);
         table.at(origin).node = member.string("id");
       }
+    }
+    for (Address address : table.all) {
+      long advertisers = members.stream().filter(each -> address.url.equals(originOf(each.string("http")))).count();
+      address.isShared = members.size() > 1 && advertisers != 1;
     }
     // A gateway may have redirected to an address that no member advertises.
     table.all.removeIf(each -> !known.contains(each.url) && each.state != Address.State.UP);

@@ -26,6 +26,8 @@ final class Request {
   /** Set for a renewal. */
   long leaseEnd;
   boolean isDiscovery;
+  /** A cluster view without a leader counts only once no other node is left to try. */
+  boolean needsLeader;
   /** Its form in a batch, or null. */
   Map<String, Object> operation;
 
@@ -50,6 +52,12 @@ final class Request {
   static Request discovery(String query) {
     Request request = cluster(query);
     request.isDiscovery = true;
+    return request;
+  }
+
+  static Request health() {
+    Request request = cluster("").timeout(2_000);
+    request.needsLeader = true;
     return request;
   }
 

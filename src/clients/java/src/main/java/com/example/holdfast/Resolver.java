@@ -26,6 +26,8 @@ final class Resolver {
   private final Executor workers;
   /** Addresses whose last connection has not delivered a response, oldest first. */
   private final List<InetAddress> unproven = new ArrayList<>();
+  /** Addresses that were silent or had no leader, oldest first. They go after the unproven ones. */
+  private final List<InetAddress> demoted = new ArrayList<>();
   private volatile List<InetAddress> last = List.of();
   /** The system's resolver has accepted another spelling of the name. */
   private volatile boolean ignoresCase;
@@ -55,21 +57,30 @@ final class Resolver {
     }
   }
 
-  /** Moves the address to the end of the order, until it responds. */
+  /** Moves the address behind the proven ones, until it responds. */
   synchronized void recordAttempt(InetAddress address) {
     unproven.remove(address);
     unproven.add(address);
   }
 
+  /** Moves the address to the end of the order, until it responds on a new connection. */
+  synchronized void demote(InetAddress address) {
+    demoted.remove(address);
+    demoted.add(address);
+  }
+
   synchronized void recordResponse(InetAddress address) {
     unproven.remove(address);
+    demoted.remove(address);
   }
 
   private synchronized List<InetAddress> sorted(List<InetAddress> addresses) {
-    unproven.retainAll(addresses);
     List<InetAddress> order = new ArrayList<>(addresses);
-    order.removeAll(unproven);
-    order.addAll(unproven);
+    for (List<InetAddress> worse : List.of(unproven, demoted)) {
+      worse.retainAll(addresses);
+      order.removeAll(worse);
+      order.addAll(worse);
+    }
     return order;
   }
 

@@ -15,14 +15,18 @@ final class Response {
   /** The value of the Holdfast-Cluster header, or an empty string. */
   String cluster = "";
   long term;
+  /** When the try that got it began, which need not be its request's latest. */
+  long sentAt;
   boolean isProxied;
   Verdict verdict = Verdict.NO_RESPONSE;
   /** The attempt timed out. */
   boolean isSilent;
   /** This failure stands for a response: from a proxy or another cluster, or an unusable redirect. */
   boolean isForeign;
-  /** The failover watch has ended the attempt. */
+  /** The failover watch has ended or left the attempt. */
   boolean isAbandoned;
+  /** It has no leader, and the next try at its address gets a new connection. */
+  boolean hasRotated;
   /** An earlier attempt of the request may have taken effect. */
   boolean isRetried;
 

@@ -12,9 +12,9 @@ import java.util.Set;
 final class Scope {
   final Threads threads;
 
-  private final Scope parent;
   private final Set<Scope> children = new LinkedHashSet<>();
   private final long epoch;
+  private Scope parent;
   private Runnable cleanup;
   private boolean isOpen;
 
@@ -56,6 +56,13 @@ final class Scope {
       timer.cleanup = scheduled::cancel;
     }
     return timer;
+  }
+
+  /** Lets an open child outlive its parent, and close with another open scope. */
+  void moveTo(Scope other) {
+    parent.children.remove(this);
+    parent = other;
+    other.children.add(this);
   }
 
   /** Closes this scope and then runs the task, unless it is closed already. */

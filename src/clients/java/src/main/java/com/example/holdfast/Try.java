@@ -1,6 +1,7 @@
 package com.example.holdfast;
 
 import java.net.ProtocolException;
+import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
 
 /** Sends a request once, to one address. Its result updates the address table. Confined to the loop. */
@@ -12,7 +13,11 @@ final class Try {
   final Request request;
   /** Open while the try is in flight. */
   final Scope scope;
+  /** Open while its request waits for it. A try that is left stays in flight for longer. */
+  final Scope awaited;
   final long sent = Clock.now();
+  /** It is a call's short try in a cluster that was quiet, and so overdue much sooner. */
+  final boolean isImpatient;
   /** With the leader, what the client knew last. */
   long term;
   String leader;
@@ -21,6 +26,10 @@ final class Try {
   private final Nodes nodes;
   private final Consumer<Response> then;
   private final long timeoutMs;
+  private final String expectedNode;
+  private BooleanSupplier mayResend = () -> false;
+  private Consumer<Response> whenLate;
+  private boolean isLeft;
   private Exchange exchange;
 
   /** The callback gets a failure unless a node of this cluster has responded or a gateway has redirected. */
@@ -31,14 +40,24 @@ final class Try {
     this.then = then;
     nodes = cluster.nodes;
     scope = parent.child();
+    awaited = scope.child();
+    isImpatient = nodes.table.wasQuiet && request.heldMs == 0 && !request.isBackground();
+    expectedNode = address.node;
     term = nodes.table.term;
     leader = nodes.table.leader;
     timeoutMs = request.timeoutMs > 0 ? request.timeoutMs : cluster.timeoutMs;
   }
 
+  /** Lets the request move on while the condition holds. The callback then gets this try's result. */
+  Try resendable(BooleanSupplier condition, Consumer<Response> late) {
+    mayResend = condition;
+    whenLate = late;
+    return this;
+  }
+
   /** May first wait for another try. A client with one caller then needs one connection, even if the node is slow. */
   Try start() {
-    address.shortTries.removeIf(each -> !each.scope.isOpen());
+    address.shortTries.removeIf(each -> !each.awaited.isOpen());
     Try ahead = address.shortTries.size() == 1 ? address.shortTries.get(0) : null;
     if (request.heldMs == 0) {
       address.shortTries.add(this);
@@ -48,11 +67,16 @@ final class Try {
         && (request.isBackground() || (nodes.table.isQuiet ? ahead.request.isDiscovery : ahead.request.isBackground()));
     if (mayShare && address.state != Address.State.SILENT) {
       Scope waiting = scope.after(nodes.table.turnMs(timeoutMs), this::send);
-      ahead.scope.child(() -> cluster.threads.execute(() -> waiting.finish(this::send)));
+      ahead.awaited.child(() -> cluster.threads.execute(() -> waiting.finish(this::send)));
     } else {
       send();
     }
     return this;
+  }
+
+  /** Prefers what was known when the try began, because a shared address may lead to another node by now. */
+  String node() {
+    return expectedNode.isEmpty() ? address.node : expectedNode;
   }
 
   /** Returns true if the address's first TCP connection is slow to open. */
@@ -66,19 +90,57 @@ final class Try {
 
   /** Returns true if this share of the time until it is overdue has passed. */
   boolean hasUsed(double share) {
-    return isUnreached() || Clock.now() - sent > share * (request.heldMs + Math.min(timeoutMs / 2, OVERDUE_MS_MAX));
+    long patienceMs = Math.min(timeoutMs / 2, isImpatient ? Resends.RESEND_AFTER_MS : OVERDUE_MS_MAX);
+    return isUnreached() || Clock.now() - sent > share * (request.heldMs + patienceMs);
   }
 
   void abandon() {
-    Response response = Response.silent(address.url);
-    response.isAbandoned = true;
-    scope.finish(() -> then.accept(record(response)));
+    finish(abandoned());
+  }
+
+  /** Lets the request go on to its next try while this one stays open, if it may be resent. */
+  void maybeResend() {
+    if (!awaited.isOpen() || !mayResend.getAsBoolean()) {
+      return;
+    }
+    Response response = abandoned();
+    if (address.isShared) {
+      recordSilence();
+    } else {
+      address.recordFailure(Address.State.SILENT, Clock.now(), response.error());
+    }
+    leave();
+    then.accept(response);
+  }
+
+  /** Keeps the try open until its own timeout or the client's end, because canceling it would close a connection. */
+  void leave() {
+    isLeft = true;
+    scope.moveTo(cluster.background);
+    awaited.close();
+    if (exchange == null || !exchange.leave()) {
+      scope.close();
+    }
   }
 
   /** The idle connections that have not worked since the try was sent may be dead too. */
   void recordSilence() {
     address.recordFailure(Address.State.SILENT, Clock.now(), Response.silent(address.url).error());
-    cluster.transport.closeIdle(address.url, sent);
+    avoidConnections(sent);
+  }
+
+  /** Closes the connections that have been idle since that time, and makes new ones prefer another IP address. */
+  private void avoidConnections(long idleSince) {
+    if (exchange != null) {
+      exchange.demote();
+    }
+    cluster.transport.closeIdle(address.url, idleSince);
+  }
+
+  private Response abandoned() {
+    Response response = Response.silent(address.url);
+    response.isAbandoned = true;
+    return response;
   }
 
   private void send() {
@@ -92,9 +154,14 @@ final class Try {
         send();
       } else {
         address.hasWorkingPrefix |= hasPrefix && !response.node.isEmpty();
-        scope.finish(() -> then.accept(record(response)));
+        finish(response);
       }
     });
+  }
+
+  private void finish(Response response) {
+    response.sentAt = sent;
+    scope.finish(() -> (isLeft ? whenLate : then).accept(record(response)));
   }
 
   /** A gateway that routes only /v1/ responds itself to any other path. */
@@ -105,7 +172,10 @@ final class Try {
 
   private Response record(Response response) {
     Response failed = response;
-    if (response.isSilent) {
+    if (isLeft && address.isShared && response.verdict == Verdict.NO_RESPONSE) {
+      exchange.demote(); // The address may lead to a healthy node by now.
+      return response;
+    } else if (response.isSilent) {
       recordSilence();
       return response;
     } else if (response.verdict == Verdict.NOT_NODE) {
@@ -136,6 +206,7 @@ final class Try {
     long now = Clock.now();
     boolean isFinal = response.verdict == Verdict.FINAL;
     boolean isView = response.body.has("members");
+    boolean isLeaderlessView = isView && !response.body.has("leader");
     address.isTrusted = true;
     address.node = response.node;
     response.url = address.url;
@@ -144,14 +215,17 @@ final class Try {
       cluster.idCheck.current.id = response.cluster;
     }
     if (response.verdict != Verdict.RETRYABLE) {
-      nodes.respondedAt = Math.min(nodes.respondedAt, now);
+      nodes.recordResponse();
     }
     if (request.heldMs == 0) {
       nodes.table.recordLatency(now - sent, isFinal, now);
+      if (isFinal || response.hasCode("overloaded")) {
+        nodes.table.recordLoad(request.isBackground(), now);
+      }
     }
     if (response.reason().equals("connections") || request.isRenewal && Verdict.needsToken(response)) {
       address.recordFailure(Address.State.FAILED, now, null); // Another node may accept it.
-    } else if (!isFinal || isView && !response.body.has("leader")) {
+    } else if (!isFinal || isLeaderlessView) {
       address.recordFailure(Address.State.REJECTING, now, null);
     } else if (!response.isOk()) { // A follower rejects some requests itself, even without a leader.
       nodes.table.recordSuccess(address, address.term, "");
@@ -161,6 +235,11 @@ final class Try {
     }
     if (isView) {
       nodes.adoptMembers(response.body);
+    }
+    boolean lacksLeader = isLeaderlessView || response.verdict == Verdict.REDIRECT || response.hasCode("no-leader");
+    response.hasRotated = lacksLeader && address.mayRotate(now);
+    if (response.hasRotated) {
+      avoidConnections(Long.MAX_VALUE);
     }
     if (response.isOk() && !request.isDiscovery) {
       cluster.discovery.maintain(this, response);

@@ -2,6 +2,7 @@ package com.example.holdfast;
 
 import static org.junit.Assert.assertFalse;
 import static org.junit.Assert.assertSame;
+import static org.junit.Assert.assertTrue;
 
 import java.net.InetAddress;
 import java.net.ServerSocket;
@@ -44,6 +45,19 @@ public final class HandshakesTest {
     Connection idle = new Connection(InetAddress.getLoopbackAddress());
     pool.put(idle);
     assertSame(idle, pool.handshakes.await(new Exchange(pool, Request.get("/")), pool));
+  }
+
+  @Test(timeout = 60_000)
+  public void aHandshakeThatIsLeftDelaysNoOther() throws Exception {
+    ConnectionPool pool = new ConnectionPool(Origin.parse("127.0.0.1:1", true), null, Runnable::run);
+    Exchange left = new Exchange(pool, Request.get("/"));
+    pool.handshakes.await(left, pool);
+    long begun = Clock.now();
+
+    left.leave();
+    pool.handshakes.await(new Exchange(pool, Request.get("/")), pool);
+
+    assertTrue(Clock.now() - begun < 2_000);
   }
 
   private static Future<?> send(Exchange exchange) {

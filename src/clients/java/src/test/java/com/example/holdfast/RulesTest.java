@@ -30,6 +30,11 @@ public final class RulesTest {
       rule("retries/permanent", given -> Map.of("isPermanent", Verdict.isPermanent(responseOf(given)))),
       rule("retries/limits", RulesTest::limits),
       rule("addresses/table", RulesTest::table),
+      rule("resends/request", RulesTest::resend),
+      rule("resends/quiet", RulesTest::quiet),
+      rule("resends/rotation", RulesTest::rotation),
+      rule("resends/limits",
+          given -> Map.of("resendAfterMs", Resends.RESEND_AFTER_MS, "openTriesMax", Resends.OPEN_TRIES_MAX)),
       rule("keepalives/pause", given -> Map.of("pauseMs", Hedges.hedgeMs(given.number("leftMs")))),
       rule("keepalives/hedges", RulesTest::hedges),
       rule("keepalives/retry", RulesTest::retry),
@@ -132,6 +137,38 @@ public final class RulesTest {
     return Map.of("chosen", chosen, "closed", closed);
   }
 
+  private static Map<String, ?> resend(Json given) {
+    Map<String, ?> body = given.has("body") ? given.get("body").strings() : null;
+    Request request = new Request(given.string("method"), given.string("path"), body).held(given.number("pollMs"));
+    return Map.of("mayResend", Resends.mayResend(request));
+  }
+
+  private static Map<String, ?> quiet(Json given) {
+    AddressTable table = new AddressTable(List.of());
+    for (Json each : given.list("responses")) {
+      table.recordLatency(each.number("ms"), each.string("result").equals("final"), each.number("atMs"));
+      if (!each.string("result").equals("retryable")) {
+        table.recordLoad(each.isTrue("isBackground"), each.number("atMs"));
+      }
+    }
+    return Map.of("wasQuiet", table.wasQuiet);
+  }
+
+  private static Map<String, ?> rotation(Json given) {
+    AddressTable table = new AddressTable(List.of());
+    Address address = table.at("a");
+    address.isShared = given.isTrue("isShared");
+    List<Boolean> rotates = new ArrayList<>();
+    for (Json atMs : given.list("atMs")) {
+      if (atMs.toString().equals("null")) {
+        table.recordSuccess(address, 1, "");
+      } else {
+        rotates.add(address.mayRotate(atMs.number()));
+      }
+    }
+    return Map.of("rotates", rotates);
+  }
+
   private static Map<String, ?> hedges(Json given) {
     List<Long> agesMs = given.list("pendingMs").stream().map(Json::number).collect(Collectors.toList());
     int index = Hedges.next(agesMs, given.has("silentMs") ? given.number("silentMs") : Long.MAX_VALUE);
@@ -155,8 +192,8 @@ public final class RulesTest {
   }
 
   private static Map<String, ?> failFast(Json given) {
-    boolean mayFailFast =
-        Backoff.mayFailFast(given.isTrue("hasResponded"), given.isTrue("hasTimeout"), given.isTrue("hasListener"));
+    boolean mayFailFast = Backoff.mayFailFast(given.isTrue("hasEndpoints"), given.isTrue("hasResponded"),
+        given.isTrue("hasTimeout"), given.isTrue("hasListener"));
     return Map.of("mayFailFast", mayFailFast);
   }
 
