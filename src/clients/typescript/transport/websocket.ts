@@ -284,6 +284,8 @@ export class Connection {
   }
 
   #recordReceived(): void {
+    // What is read after a freeze may have arrived at its beginning.
+    if (this.#isOpen) this.drainIfExpired();
     this.#isSilent = false;
     this.isSuspect = false;
     this.#receivedAt = readHostClocks();
