@@ -12,6 +12,7 @@ interface Link {
   readonly node: Socket;
   /** Writes that are held back while the node is unreachable. */
   readonly backlog: (() => void)[];
+  isDropped?: true;
   gatewayTimer?: NodeJS.Timeout | undefined;
 }
 
@@ -46,6 +47,10 @@ export class ClientProxy {
   renewAfterMs: 100 | undefined;
   /** Totals since the start. Requests are counted by their responses, because a client masks its frames. */
   readonly used = { connections: 0, requests: 0 };
+  /** The number of responses that have said `held`. */
+  grants = 0;
+  /** The number of requests sent on connections that `dropSilently` had dropped. */
+  droppedRequests = 0;
   /** If set, new connections are reset. */
   isDown = false;
   /** True once a request has carried a token. */
@@ -100,6 +105,11 @@ export class ClientProxy {
   /** Stops all traffic to and from these nodes, without closing any connection. */
   partition(nodeUrls: readonly string[] = [...this.#urls.keys()]): void {
     this.#unreachable = nodeUrls;
+  }
+
+  /** Discards all further traffic on the open connections, like a NAT that has forgotten them. */
+  dropSilently(): void {
+    for (const link of this.#links) link.isDropped = true;
   }
 
   /** Delivers the traffic that was held back, as TCP would. */
@@ -162,6 +172,8 @@ export class ClientProxy {
       else setTimeout(() => this.#forward(link, write), this.responseDelayMs);
     };
     client.on("data", (bytes) => this.#forward(link, () => this.#sendRequest(link, bytes)));
+    // A WebSocket's control frames are shorter.
+    client.on("data", (bytes) => void (link.isDropped && bytes.length > 32 && this.droppedRequests++));
     client.on("close", () => this.#forward(link, () => this.#close(link)));
     node.on("data", (bytes) => respond(() => this.#sendResponse(link, bytes)));
     node.on("close", () => respond(() => client.end()));
@@ -169,6 +181,7 @@ export class ClientProxy {
   }
 
   #forward(link: Link, write: () => void): void {
+    if (link.isDropped) return;
     if (this.#unreachable.includes(link.nodeUrl)) link.backlog.push(write);
     else write();
   }
@@ -205,6 +218,7 @@ export class ClientProxy {
     if (!link.client.writable) return;
     let text = bytes.toString("latin1");
     this.used.requests += text.match(/^HTTP\/1\.1 [2-5]|\{"n":\d+,/g)?.length ?? 0;
+    this.grants += text.match(/"state":"held"/g)?.length ?? 0;
     // All ports have five digits, so the lengths in headers and frames stay correct.
     for (const [nodeUrl, url] of this.#urls) text = text.replaceAll(nodeUrl, url);
     if (this.keepAliveNodes) text = text.replace(/(?<="keepAliveNodes":)\d/g, `${this.keepAliveNodes}`);

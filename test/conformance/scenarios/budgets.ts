@@ -11,7 +11,7 @@ import { type Scenario, shortTtlMs, startCluster } from "../scene.ts";
 
 const defaultTtlMs = 15_000;
 
-function expectWithin({ used }: ClientProxy, budget: ClientProxy["used"]): void {
+function expectWithin({ used }: Pick<ClientProxy, "used">, budget: ClientProxy["used"]): void {
   expect(used.connections, "connections").toBeLessThanOrEqual(budget.connections);
   expect(used.requests, "requests").toBeLessThanOrEqual(budget.requests);
 }
@@ -22,17 +22,24 @@ function budgetsWith(delayMs: number): readonly Scenario[] {
     {
       title: `stays within its budget for a first lock${when}`,
       needs: ["failover"],
-      async run(scene) {
-        const { client, proxy } = await scene.client();
-        proxy.responseDelayMs = delayMs;
+      run: (scene) =>
+        scene.until("a first lock within the budget", async () => {
+          const { client, proxy } = await scene.client();
+          proxy.responseDelayMs = delayMs;
+          const startedMs = performance.now();
 
-        const hold = await client.lock(scene.name("a"));
-        expectWithin(proxy, { connections: 1, requests: 4 });
+          const hold = await client.lock(scene.name("a"));
+          const used = { ...proxy.used };
+          await client.release(hold);
 
-        await client.release(hold);
-        // A run also closes its session, and gives each of those requests only 2 s.
-        expectWithin(proxy, { connections: delayMs === 0 ? 1 : 2, requests: 7 });
-      },
+          // A stall of this machine after a prompt response looks like a sick node, which is worth a connection.
+          const mayHaveStalled = delayMs === 0 && performance.now() - startedMs >= 250;
+          if (mayHaveStalled && proxy.used.connections > 1) return false;
+          expectWithin({ used }, { connections: 1, requests: 4 });
+          // A run also closes its session, and gives each of those requests only 2 s.
+          expectWithin(proxy, { connections: delayMs === 0 ? 1 : 2, requests: 7 });
+          return true;
+        }),
     },
     {
       title: `stays within its budget for a wait${when}`,

@@ -15,6 +15,7 @@ import { outages } from "./outages.ts";
 import { outcomes } from "./outcomes.ts";
 import { overload } from "./overload.ts";
 import { proxies } from "./proxies.ts";
+import { resends } from "./resends.ts";
 import { restarts } from "./restarts.ts";
 import { shutdown } from "./shutdown.ts";
 
@@ -23,6 +24,7 @@ export const scenarios: readonly Scenario[] = [
   ...proxies,
   ...cluster,
   ...budgets,
+  ...resends,
   ...otherClusters,
   ...overload,
   ...addresses,
