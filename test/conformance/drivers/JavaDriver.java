@@ -42,6 +42,7 @@ final class JavaDriver {
       + "shutdown refresh outcomes measure interrupts";
 
   private static final Map<Object, JavaDriver> CALLS = new ConcurrentHashMap<>();
+  private static final Map<String, Holdfast> CLIENTS = new ConcurrentHashMap<>();
   private static volatile Holdfast client;
   private static volatile boolean isBroken;
 
@@ -107,7 +108,10 @@ final class JavaDriver {
         work();
         return Map.of();
       case "close":
-        client.close();
+        CLIENTS.get(clientName()).close();
+        return Map.of();
+      case "health":
+        CLIENTS.get(clientName()).checkHealth();
         return Map.of();
       case "shutdown":
         return Map.of("drained", client.shutdown(duration("timeoutMs")));
@@ -242,10 +246,14 @@ final class JavaDriver {
         .callListener(call -> JsonLines.write(Map.of("event", "call", "name", call.name(), "outcome", call.outcome())))
         .stateListener(state -> JsonLines.write(Map.of("event", "state", "state", state.name().toLowerCase())))
         .waitFailedListener(wait -> JsonLines.write(Map.of("event", "wait-failed", "name", wait.name())));
+    if (request.containsKey("endpoints")) {
+      builder.endpoints(((List<?>) request.get("endpoints")).toArray(new String[0]));
+    }
     if (request.containsKey("tokenFile")) {
       builder.tokenSupplier(this::readToken);
     }
     client = (request.containsKey("as") ? builder.as(string("as")) : builder).build();
+    CLIENTS.put(clientName(), client);
     if (Boolean.TRUE.equals(request.get("handlesSigterm"))) {
       Runtime.getRuntime().addShutdownHook(new Thread(client::shutdown));
     }
@@ -275,7 +283,7 @@ final class JavaDriver {
     if (request.containsKey("exits")) {
       exitAfter(wanted);
     }
-    hold = client.acquireAsync(wanted);
+    hold = CLIENTS.get(clientName()).acquireAsync(wanted);
     if (request.containsKey("deadlineMs")) {
       hold.orTimeout(duration("deadlineMs").toMillis(), TimeUnit.MILLISECONDS);
     }
@@ -345,6 +353,10 @@ final class JavaDriver {
     Map<String, Object> line = new HashMap<>(fields);
     line.put("id", request.get("id"));
     JsonLines.write(line);
+  }
+
+  private String clientName() {
+    return request.containsKey("client") ? string("client") : "";
   }
 
   private String string(String key) {

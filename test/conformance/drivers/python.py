@@ -40,9 +40,11 @@ def supply(path):
 class Driver:
     def __init__(self):
         self.holds, self.tasks, self.resumed, self.watchers = {}, {}, {}, []
+        self.clients = {}
 
     async def open(self, request):
-        self.client = Holdfast(
+        self.client = self.clients[request.get("client")] = Holdfast(
+            request.get("endpoints"),
             ttl=seconds(request["ttlMs"]),
             as_=request.get("as"),
             timeout=seconds(request.get("timeoutMs", 30_000)),
@@ -57,6 +59,9 @@ class Driver:
             )
         return {"features": FEATURES.split()}
 
+    def client_of(self, request):
+        return self.clients[request.get("client")]
+
     async def terminate(self):
         await self.client.shutdown_async()
         os._exit(0)
@@ -65,7 +70,7 @@ class Driver:
         resources = request["resources"]
         wanted = resources[0]["lock"] + "\ud800" if request.get("invalid") else resources
         wait, max_hold = seconds(request.get("waitMs")), seconds(request.get("maxHoldMs"))
-        acquiring = self.client.lock(wanted, wait=wait, max_hold=max_hold).acquire_async()
+        acquiring = self.client_of(request).lock(wanted, wait=wait, max_hold=max_hold).acquire_async()
         try:
             hold = await (
                 asyncio.wait_for(acquiring, seconds(request["deadlineMs"]))
@@ -186,8 +191,13 @@ class Driver:
 
         await loop.run_in_executor(ThreadPoolExecutor(1), run)
 
-    async def close(self, _):
-        await self.client.close_async()
+    async def close(self, request):
+        await self.client_of(request).close_async()
+
+    async def health(self, request):
+        health = await self.client_of(request).health_async()
+        if not health.ok:
+            raise OSError(health.reason)
 
     async def shutdown(self, request):
         return {"drained": await self.client.shutdown_async(seconds(request["timeoutMs"]))}

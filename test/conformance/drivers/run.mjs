@@ -1,11 +1,14 @@
 // The driver for `holdfast run`. Each hold is one process, whose command runs until the hold is released.
-import { spawn } from "node:child_process";
+// CONFORMANCE_PROGRAM selects the CLI of another build.
+import { execFile, spawn } from "node:child_process";
 import { once } from "node:events";
 import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
+import { promisify } from "node:util";
 import { emit, serve } from "./serve.mjs";
 
-const program = fileURLToPath(new URL("../../../bin/holdfast.js", import.meta.url));
+const program =
+  process.env.CONFORMANCE_PROGRAM ?? fileURLToPath(new URL("../../../bin/holdfast.js", import.meta.url));
 const features = [
   "shared",
   "permits",
@@ -19,7 +22,8 @@ const features = [
   "outcomes",
 ];
 const runs = new Map();
-let common;
+/** The flags of each client: `connection` for every command, and `session` for those that take locks. */
+const clients = new Map();
 
 function flagsOf([first, ...others], { waitMs, maxHoldMs, overdueAfterMs }) {
   return [
@@ -36,8 +40,10 @@ function flagsOf([first, ...others], { waitMs, maxHoldMs, overdueAfterMs }) {
 }
 
 /** `started` resolves with the command's first line, or with undefined if the command was skipped. */
-function run(flags, script, command = "run") {
-  const child = spawn(process.execPath, [program, command, ...flags, ...common, "--", "sh", "-c", script]);
+function run(flags, script, { command = "run", client } = {}) {
+  const { connection, session } = clients.get(client);
+  const args = [command, ...flags, ...connection, ...session, "--", "sh", "-c", script];
+  const child = spawn(process.execPath, [program, ...args]);
   let stderr = "";
   child.stderr.on("data", (text) => (stderr += text));
   const exited = once(child, "close").then(([code]) => {
@@ -56,20 +62,18 @@ function isRunning(pid) {
 }
 
 const operations = {
-  open({ ttlMs, as, timeoutMs = 30_000 }) {
-    common = [
-      "--ttl",
-      `${ttlMs}ms`,
-      "--timeout",
-      `${timeoutMs}ms`,
-      ...(as === undefined ? [] : ["--as", as]),
-    ];
+  open({ client, endpoints = [], ttlMs, as, timeoutMs = 30_000 }) {
+    clients.set(client, {
+      connection: ["--timeout", `${timeoutMs}ms`, ...endpoints.flatMap((url) => ["--endpoint", url])],
+      session: ["--ttl", `${ttlMs}ms`, ...(as === undefined ? [] : ["--as", as])],
+    });
     return { features };
   },
-  async acquire({ id, resources, ...limits }) {
+  async acquire({ id, client, resources, ...limits }) {
     const { child, exited, started } = run(
       flagsOf(resources, limits),
       'echo "$$ $HOLDFAST_FENCE $HOLDFAST_SLOTS"; exec cat',
+      { client },
     );
     const [pid, fence, ...slots] = (await started).match(/\d+/g).map(Number);
     runs.set(id, { child, exited, pid });
@@ -85,6 +89,14 @@ const operations = {
     runs.get(hold).child.stdin.end();
     return runs.get(hold).exited;
   },
+  async health({ client }) {
+    await promisify(execFile)(process.execPath, [
+      program,
+      "ls",
+      "health/",
+      ...clients.get(client).connection,
+    ]);
+  },
   // A signal always ends the command, as with `failsOnSignal`.
   async work({ id, name, via, key = "k", fails, schedule, rerun, keepsError, ...limits }) {
     const job = schedule
@@ -98,7 +110,7 @@ const operations = {
         ...(keepsError ? ["--keep-stderr"] : []),
       ],
       `echo working; read _; ${keepsError ? "echo the work failed: $HOLDFAST_SCHEDULED_AT >&2;" : ""} exit ${fails ? 1 : 0}`,
-      via === "elect" ? "elect" : "run",
+      { command: via === "elect" ? "elect" : "run" },
     );
     runs.set(id, { child, exited });
     if ((await started) !== undefined) emit({ event: "working", id });

@@ -11,6 +11,7 @@ const features =
   );
 
 let holdfast;
+const clients = new Map();
 let renewalThread;
 process.on("worker", (worker) => (renewalThread = worker));
 // Every runtime implements a port's `on` with this method.
@@ -41,9 +42,10 @@ async function supply(tokenFile) {
 }
 
 const operations = {
-  open({ ttlMs, as, setsClock, timeoutMs = 30_000, tokenFile, handlesSigterm }) {
+  open({ client, endpoints, ttlMs, as, setsClock, timeoutMs = 30_000, tokenFile, handlesSigterm }) {
     // `set-clock` does not reach the renewal thread, so do without it.
     holdfast = createHoldfast({
+      endpoints,
       ttlMs,
       as,
       timeoutMs,
@@ -53,13 +55,15 @@ const operations = {
       onCall: ({ name, outcome }) => emit({ event: "call", name, outcome }),
       onState: (state) => emit({ event: "state", state: state === "unknown" ? "lost" : state }),
     });
+    clients.set(client, holdfast);
     if (handlesSigterm) process.once("SIGTERM", () => holdfast.shutdown().then(() => process.exit()));
     return { features };
   },
-  async acquire({ id, resources, waitMs, maxHoldMs, invalid, deadlineMs, exits }) {
+  async acquire({ id, client, resources, waitMs, maxHoldMs, invalid, deadlineMs, exits }) {
     const wanted = invalid ? `${resources[0].lock}\ud800` : resources;
     if (deadlineMs !== undefined) setTimeout(abort, deadlineMs, { hold: id });
-    const lock = await holdfast.lock(wanted, { waitMs, maxHoldMs, signal: signalOf(id) }).catch((error) => {
+    const acquiring = clients.get(client).lock(wanted, { waitMs, maxHoldMs, signal: signalOf(id) });
+    const lock = await acquiring.catch((error) => {
       if (exits) process.exit();
       throw error;
     });
@@ -121,7 +125,11 @@ const operations = {
     else await (via === "elect" ? holdfast.elect(name, work) : holdfast.withLock(name, options, work));
   },
   resume: abort,
-  close: () => holdfast.close(),
+  close: ({ client }) => clients.get(client).close(),
+  async health({ client }) {
+    const health = await clients.get(client).health();
+    if (!health.ok) throw new Error(JSON.stringify(health));
+  },
   shutdown: async ({ timeoutMs }) => ({ drained: await holdfast.shutdown({ timeoutMs }) }),
   holders: async ({ name }) => ({ labels: (await holdfast.holders(name)).map(({ label }) => label) }),
   revocation: ({ hold }) => ({ reason: holds.get(hold).revocation?.reason ?? null }),

@@ -25,6 +25,8 @@ type fields = map[string]any
 
 type request struct {
 	ID, Hold                    any
+	Client                      string
+	Endpoints                   []string
 	Op, As, Note, Outer, Inner  string
 	Name, Key, Value, Prefix    string
 	TTLMs, WaitMs, MaxHoldMs    *int64
@@ -56,6 +58,7 @@ type call struct {
 var (
 	background   = context.Background()
 	client       *holdfast.Client
+	clients      sync.Map
 	calls        sync.Map
 	output       sync.Mutex
 	clockShiftMs atomic.Int64
@@ -111,6 +114,11 @@ func kindOf(err error) string {
 	return "other"
 }
 
+func clientOf(r request) *holdfast.Client {
+	found, _ := clients.Load(r.Client)
+	return found.(*holdfast.Client)
+}
+
 func duration(ms *int64) time.Duration {
 	if ms == nil {
 		return 0
@@ -132,6 +140,7 @@ func handle(r request, c *call) (result fields, err error) {
 				os.Exit(0)
 			}()
 		}
+		clients.Store(r.Client, client)
 		return fields{"features": strings.Fields(features)}, err
 	case "acquire":
 		return acquire(r, c)
@@ -155,7 +164,9 @@ func handle(r request, c *call) (result fields, err error) {
 	case "work":
 		return nil, work(r, c)
 	case "close":
-		return nil, client.Close()
+		return nil, clientOf(r).Close()
+	case "health":
+		return nil, clientOf(r).Health(c.ctx)
 	case "shutdown":
 		return fields{"drained": shutdown(duration(r.TimeoutMs))}, nil
 	case "holders":
@@ -211,13 +222,13 @@ func acquire(r request, c *call) (fields, error) {
 	if r.MaxHoldMs != nil {
 		options = append(options, holdfast.MaxHold(duration(r.MaxHoldMs)))
 	}
-	ctx, lockAll := c.ctx, client.LockAll
+	ctx, lockAll := c.ctx, clientOf(r).LockAll
 	if duration(r.WaitMs) > 0 {
 		var stop context.CancelFunc
 		ctx, stop = context.WithTimeout(ctx, duration(r.WaitMs))
 		defer stop()
 	} else if r.WaitMs != nil {
-		lockAll = client.TryLockAll
+		lockAll = clientOf(r).TryLockAll
 	}
 	if r.DeadlineMs != nil {
 		time.AfterFunc(duration(r.DeadlineMs), c.cancel)
@@ -240,7 +251,7 @@ func acquire(r request, c *call) (fields, error) {
 }
 
 func optionsOf(r request) holdfast.Options {
-	options := holdfast.Options{TTL: duration(r.TTLMs), As: r.As, Timeout: 30 * time.Second}
+	options := holdfast.Options{Endpoints: r.Endpoints, TTL: duration(r.TTLMs), As: r.As, Timeout: 30 * time.Second}
 	if r.TimeoutMs != nil {
 		options.Timeout = duration(r.TimeoutMs)
 	}
