@@ -23,7 +23,12 @@ export class HostNames {
   /** Makes the names of all nodes resolve to these addresses. */
   resolveTo(addresses: readonly string[]): void {
     const names = [0, 1, 2].flatMap((index) => [hostNameOf(index), `${hostNameOf(index)}.`]).join(" ");
-    const lines = ["127.0.0.1 localhost", ...addresses.map((address) => `${address} ${names}`)];
+    this.define(addresses.map((address) => [address, names]));
+  }
+
+  /** Replaces all entries. A name with several addresses resolves to them in this order. */
+  define(entries: readonly (readonly [address: string, names: string])[]): void {
+    const lines = ["127.0.0.1 localhost", ...entries.map((entry) => entry.join(" "))];
     writeFileSync(join(this.#folder, "hosts"), `${lines.join("\n")}\n`);
   }
 

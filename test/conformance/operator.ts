@@ -33,7 +33,7 @@ export interface Rival {
 }
 
 export class Operator {
-  readonly #cluster: Cluster;
+  readonly #cluster: Pick<Cluster, "urls">;
   readonly #signal: AbortSignal;
   /** The nodes that are paused, and would therefore not respond. */
   readonly avoided = new Set<string>();
@@ -41,7 +41,7 @@ export class Operator {
   followsRedirects = true;
 
   /** All retries and waits end when `signal` is aborted. */
-  constructor(cluster: Cluster, signal: AbortSignal) {
+  constructor(cluster: Pick<Cluster, "urls">, signal: AbortSignal) {
     this.#cluster = cluster;
     this.#signal = signal;
   }

@@ -1,0 +1,108 @@
+/** Runs the cells of one fault on one cluster, in two steps, between which its clients age. */
+import { errorMessageOf } from "../../../src/base/error-message.ts";
+import { pause } from "../../support/wait.ts";
+import type { Cell } from "./cells.ts";
+import { type Client, type DriverCommands, Fleet } from "./fleet.ts";
+import { arrange, type Operation } from "./operations.ts";
+import { cli, type Fault } from "./selection.ts";
+import { SickCluster } from "./sick-cluster.ts";
+
+export interface Outcome {
+  readonly cell: Cell;
+  /** The longest duration of a step that has a bound, if any has ended. */
+  readonly ms?: number | undefined;
+  /** Undefined after a success. */
+  readonly failure?: string | undefined;
+}
+
+/** Detects a hang. It is not a limit on speed. */
+const hangTimeoutMs = 60_000;
+const oldAgeMs = 60_000;
+/** Lets the threads of the clients that were just granted start. It is shorter than their first keepalive. */
+const settleMs = 500;
+/** New CLI processes start this long after the fault, and one by one, to leave the CPUs to the other clients. */
+const firstProcessMs = 2_500;
+const nextProcessMs = 1_000;
+
+export class Trial {
+  readonly cells: readonly Cell[];
+  readonly #cluster: SickCluster;
+  readonly #fleet: Fleet;
+  readonly #clients = new Map<Cell, Client>();
+  readonly #operations = new Map<Cell, Operation>();
+  #agedAt = 0;
+
+  constructor(fault: Fault, cells: readonly Cell[], build: string, commands: DriverCommands) {
+    this.cells = cells;
+    this.#cluster = new SickCluster(fault, build);
+    this.#fleet = new Fleet(this.#cluster, commands);
+  }
+
+  /** The time until the oldest clients are old enough. */
+  get remainingMs(): number {
+    return Math.max(0, this.#agedAt - performance.now());
+  }
+
+  /** Starts the nodes and drivers, and the clients that must age. */
+  async prepare(): Promise<void> {
+    await withinHangTimeout(this.#cluster.start());
+    for (const cell of this.cells) this.#clients.set(cell, await withinHangTimeout(this.#fleet.open(cell)));
+    await this.#arrange(({ age }) => age === "a minute old");
+    if (this.#operations.size > 0) this.#agedAt = performance.now() + oldAgeMs;
+  }
+
+  async measure(): Promise<readonly Outcome[]> {
+    await pause(this.remainingMs);
+    await withinHangTimeout(this.#cluster.restoreLeader());
+    await this.#arrange(({ age, client }) => age === "just granted" && client === cli);
+    await this.#arrange(({ age, client }) => age === "just granted" && client !== cli);
+    await pause(settleMs);
+    await withinHangTimeout(this.#cluster.restoreLeader());
+    await this.#cluster.injectFault();
+    const processes = this.cells.filter(({ age, client }) => age === "new" && client === cli);
+    return Promise.all(
+      [...this.#clients].map(async ([cell, client]) => {
+        if (processes.includes(cell)) await pause(firstProcessMs + processes.indexOf(cell) * nextProcessMs);
+        return this.#operate(cell, client);
+      }),
+    );
+  }
+
+  async destroy(): Promise<void> {
+    this.#fleet.close();
+    await this.#cluster.destroy();
+  }
+
+  async #arrange(isDue: (cell: Cell) => boolean): Promise<void> {
+    const due = [...this.#clients].filter(([cell]) => isDue(cell));
+    await Promise.all(
+      due.map(async ([cell, client]) => {
+        const operation = await withinHangTimeout(arrange(cell, client, this.#cluster)).catch(
+          (error) => () => Promise.reject(new Error(`before the fault: ${errorMessageOf(error)}`)),
+        );
+        this.#operations.set(cell, operation);
+      }),
+    );
+  }
+
+  async #operate(cell: Cell, client: Client): Promise<Outcome> {
+    let ms: number | undefined;
+    const run = async (): Promise<void> => {
+      const operation = this.#operations.get(cell) ?? (await arrange(cell, client, this.#cluster));
+      await operation(async (step) => {
+        const startedAt = performance.now();
+        await step().finally(() => (ms = Math.max(ms ?? 0, Math.round(performance.now() - startedAt))));
+      });
+    };
+    const failure = await withinHangTimeout(run()).then(() => undefined, errorMessageOf);
+    return { cell, ms, failure };
+  }
+}
+
+function withinHangTimeout<T>(work: Promise<T>): Promise<T> {
+  let timer: NodeJS.Timeout | undefined;
+  const hang = new Promise<never>((_, reject) => {
+    timer = setTimeout(() => reject(new Error(`no result after ${hangTimeoutMs / 1_000} s`)), hangTimeoutMs);
+  });
+  return Promise.race([work, hang]).finally(() => clearTimeout(timer));
+}

@@ -1,0 +1,76 @@
+/** Checks which cells of the fault matrix run on real nodes, and how their outcomes are judged. */
+import { describe, expect, it } from "vitest";
+import { allCells, type Cell, dimensions, expectationOf } from "../conformance/sick-nodes/cells.ts";
+import { judge, regressions } from "../conformance/sick-nodes/report.ts";
+import { gateCells, groupByFault, pairwiseCells } from "../conformance/sick-nodes/selection.ts";
+import { testSeeds } from "../support/seed.ts";
+
+const names = Object.keys(dimensions) as readonly (keyof Cell)[];
+
+function pairsIn(cells: readonly Cell[]): readonly string[] {
+  return names.flatMap((first, i) =>
+    names.slice(i + 1).flatMap((second) => {
+      const values = new Set(cells.map((cell) => `${cell[first]}, ${cell[second]}`));
+      return [...values].sort().map((pair) => `${first}, ${second}: ${pair}`);
+    }),
+  );
+}
+
+const isBounded = (cell: Cell): boolean => expectationOf(cell).kind !== "unbounded";
+
+describe.each(testSeeds(2))("the pairwise set of seed %i", (seed) => {
+  const cells = pairwiseCells(seed);
+
+  it("covers every pair of values in the matrix", () => {
+    expect(pairsIn(cells)).toEqual(pairsIn(allCells()));
+  });
+
+  it("covers a pair with a bounded cell, if the matrix has one", () => {
+    expect(pairsIn(cells.filter(isBounded))).toEqual(pairsIn(allCells().filter(isBounded)));
+  });
+
+  it("needs 12 clusters", () => {
+    expect(groupByFault(cells).size).toBe(12);
+  });
+
+  it("depends only on the seed", () => {
+    expect(pairwiseCells(seed)).toEqual(cells);
+  });
+});
+
+it("the gate runs every client on one cluster, with no client that must age", () => {
+  const cells = gateCells();
+
+  expect(groupByFault(cells).size).toBe(1);
+  expect(new Set(cells.map(({ client }) => client))).toEqual(new Set(dimensions.client));
+  expect(cells.filter(({ age }) => age === "a minute old")).toEqual([]);
+});
+
+describe("the report", () => {
+  const cell: Cell = {
+    client: "Go",
+    age: "just granted",
+    members: 3,
+    tls: false,
+    endpoints: "one address",
+    sick: "its follower",
+    fault: "hung",
+    operation: "close",
+  };
+
+  it.each([
+    ["ok", { cell, ms: 100 }],
+    ["slow", { cell, ms: 50_000 }],
+    ["FAILED", { cell, ms: 100, failure: "the lock is still held" }],
+    ["excused", { cell: { ...cell, age: "new" }, failure: "unavailable" }],
+  ] as const)("has the verdict %s", (verdict, outcome) => {
+    expect(judge(outcome).verdict).toBe(verdict);
+  });
+
+  it("lists a failure as a regression only if its cell succeeded before", () => {
+    const failed = judge({ cell, failure: "unavailable" });
+
+    expect(regressions([failed], [judge({ cell, ms: 100 })])).toEqual([failed]);
+    expect(regressions([failed], [failed])).toEqual([]);
+  });
+});
