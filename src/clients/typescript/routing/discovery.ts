@@ -33,12 +33,16 @@ export class Discovery {
     const { table } = addresses;
     const renewal = request.leaseLeftMs === undefined ? undefined : viewOf<Partial<KeepAliveView>>(response);
     const { configurationIndex = addresses.configurationIndex } = renewal ?? {};
-    if (configurationIndex !== addresses.configurationIndex || sentMs >= addresses.discoverAtMs)
-      void this.refresh(address);
+    const isOutdated =
+      configurationIndex !== addresses.configurationIndex || sentMs >= addresses.discoverAtMs;
+    const refreshed = isOutdated ? this.refresh(address) : undefined;
     if (renewal !== undefined) {
       for (const each of table.resize(renewal.keepAliveNodes))
         addresses.host.closeIdle?.(addresses.baseOf(each));
-      this.maybeGrow(table.size, { ...clusterQuery, signal: request.signal });
+      const grow = (): void => this.maybeGrow(table.size, { ...clusterQuery, signal: request.signal });
+      // Without the members' IDs, the next address may lead to the same node.
+      if (refreshed === undefined) grow();
+      else void refreshed.then(grow);
     } else if (address.node === table.leader || configurationIndex === undefined) this.#proxiedCalls = 0;
     else if (++this.#proxiedCalls % proxiedCallsMax === 0 && table.isQuiet) {
       if (table.leader === undefined) void this.refresh(address);

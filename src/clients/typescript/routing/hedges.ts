@@ -7,9 +7,12 @@ const stalledMs = 2_000;
 /** Even with a long lease, a caller may be waiting for the response. */
 const hedgeMsMax = 4_000;
 
-/** Returns the time until `nextHedge` applies. */
-export function hedgeMs(leftMs: number): number {
-  return Math.min(Math.max(250, leftMs / 3), hedgeMsMax);
+/** Longer than most elections, and gets past two nodes that hang before a default lease is in jeopardy. */
+const impatientMs = 750;
+
+/** Returns the time until `nextHedge` applies. `hedges` includes the one that starts now. */
+export function hedgeMs(leftMs: number, isImpatient = false, hedges = 1): number {
+  return Math.min(Math.max(250, leftMs / 3), isImpatient && hedges < hedgesMax ? impatientMs : hedgeMsMax);
 }
 
 export type HedgeAction =

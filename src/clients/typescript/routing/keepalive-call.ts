@@ -28,6 +28,7 @@ export class KeepAliveCall {
   respondedMs = Number.NEGATIVE_INFINITY;
   isDone = false;
   readonly #endMs: number;
+  #pauseMs = 0;
   #cancelTimer = (): void => undefined;
   #resolve: (response: ApiResponse | undefined | Promise<never>) => void = () => undefined;
 
@@ -43,11 +44,18 @@ export class KeepAliveCall {
     const { addresses } = this.routing;
     const [nowMs, hedges] = [addresses.nowMs(), [...this.hedges]];
     const leftMs = this.#endMs - nowMs;
-    const pauseMs = hedgeMs(leftMs);
+    // A cluster that is short of connections must not get more.
+    const pauseMs = hedgeMs(
+      leftMs,
+      addresses.table.wasQuiet && addresses.table.size !== 1,
+      hedges.length + 1,
+    );
+    const overdueMs = 0.9 * Math.min(pauseMs, this.#pauseMs);
+    this.#pauseMs = pauseMs;
     const pendingMs = hedges.map(({ pending }) => nowMs - (pending?.sentMs ?? nowMs));
     for (const { pending } of hedges) {
-      if (pending === undefined || nowMs - pending.sentMs < 0.9 * pauseMs) continue;
-      addresses.recordSilence(pending, 0.9 * pauseMs);
+      if (pending === undefined || nowMs - pending.sentMs < overdueMs) continue;
+      addresses.recordSilence(pending, overdueMs);
       this.request.onFailure(pending.address.url, "no response");
     }
     if (addresses.table.candidates(true).every((each) => this.tried.includes(each)))

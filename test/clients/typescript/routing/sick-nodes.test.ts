@@ -24,8 +24,17 @@ const defaultTtlMs = 15_000;
 const operations: Record<Cell["operation"], Operation> = {
   "try-lock": async (world, client, lock) => () =>
     timed(world, async () => expect(await client.tryLock(lock)).toBeDefined()),
-  health: async (world, client) => () =>
-    timed(world, async () => expect(await client.health()).toMatchObject({ ok: true })),
+  health: async (world, client) => async () => {
+    const durationsMs = [];
+    // Until then, "no leader" is the correct result.
+    while (world.leader === undefined) await world.sleep(50);
+    // The later checks meet a node that has noticed its isolation, and a renewal that is overdue.
+    for (let i = 0; i < 10; i++, await world.sleep(500))
+      durationsMs.push(
+        await timed(world, async () => expect(await client.health()).toMatchObject({ ok: true })),
+      );
+    return Math.max(...durationsMs);
+  },
   async hold(world, client, lock) {
     const hold = await client.lock(lock);
     return async () => {
