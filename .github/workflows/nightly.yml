@@ -53,7 +53,7 @@ jobs:
       - id: week
         run: echo "week=$(date +%G-%V)" >> "$GITHUB_OUTPUT"
       # Only the stages that install tools may fill the cache.
-      - if: contains(fromJSON('["slow", "newest-node", "clients", "conformance", "chaos", "production"]'), matrix.stage)
+      - if: contains(fromJSON('["slow", "newest-node", "clients", "conformance", "sick-nodes", "chaos", "production"]'), matrix.stage)
         uses: actions/cache@v5
         with:
           path: |

@@ -50,8 +50,8 @@ it("the gate runs the same commands with the same seed after a change, and insta
 
   expect(before).toMatchObject({
     status: 0,
-    stages: ["check", "test", "libraries", "processes", "scenarios"],
-    summary: "5 passed, 0 failed, 0 skipped",
+    stages: ["check", "test", "libraries", "processes", "scenarios", "hung-follower"],
+    summary: "6 passed, 0 failed, 0 skipped",
   });
   expect(run([]).calls).toBe(before.calls);
   expect(installed()).toBe("--gate");
@@ -95,7 +95,7 @@ it("--full runs every suite without a filter, and every stage that is not in the
 
   const { calls, stages } = run(["--full"]);
 
-  for (const script of [...Object.values(scripts), "test:deep", "mutants"])
+  for (const script of [...Object.values(scripts), "test:deep", "mutants", "sick-nodes"])
     expect(calls).toMatch(new RegExp(`: (run --silent )?${script}$`, "m"));
   expect(new Set([...stages, ...run([]).stages])).toEqual(new Set(defined));
 });
@@ -117,11 +117,11 @@ it("--full continues after a failure, and --resume reruns the quick stages and t
   write("test/fixed.test.ts", "");
   const second = run(["--full", "--resume"]);
 
-  expect(first).toMatchObject({ status: 1, summary: "14 passed, 1 failed, 0 skipped" });
+  expect(first).toMatchObject({ status: 1, summary: "15 passed, 1 failed, 0 skipped" });
   expect(second).toMatchObject({
     status: 0,
     stages: ["check", "test", "slow"],
-    summary: "15 passed, 0 failed, 0 skipped",
+    summary: "16 passed, 0 failed, 0 skipped",
   });
 });
 
