@@ -1,6 +1,6 @@
 /**
- * Runs trials so that only one at a time starts processes or is measured. While the clients of the next trial age,
- * it prepares later ones.
+ * Runs trials so that only one at a time starts processes or is measured. It prepares each trial two turns
+ * ahead, so that its clients age while others are measured.
  */
 import { errorMessageOf } from "../../../src/base/error-message.ts";
 import type { Outcome, Trial } from "./trial.ts";
@@ -18,7 +18,6 @@ export async function runTrials(
     for (const next of trials.slice(i, i + preparedMax)) {
       if (!preparations.has(next)) preparations.set(next, next.prepare());
       await preparations.get(next)?.catch(() => undefined);
-      if (trial.remainingMs === 0) break;
     }
     try {
       await preparations.get(trial);

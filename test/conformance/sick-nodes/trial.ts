@@ -38,11 +38,6 @@ export class Trial {
     this.#fleet = new Fleet(this.#cluster, commands);
   }
 
-  /** The time until the oldest clients are old enough. */
-  get remainingMs(): number {
-    return Math.max(0, this.#agedAt - performance.now());
-  }
-
   /** Starts the nodes and drivers, and the clients that must age. */
   async prepare(): Promise<void> {
     await withinHangTimeout(this.#cluster.start());
@@ -52,7 +47,7 @@ export class Trial {
   }
 
   async measure(): Promise<readonly Outcome[]> {
-    await pause(this.remainingMs);
+    await pause(Math.max(0, this.#agedAt - performance.now()));
     await withinHangTimeout(this.#cluster.restoreLeader());
     await this.#arrange(({ age, client }) => age === "just granted" && client === cli);
     await this.#arrange(({ age, client }) => age === "just granted" && client !== cli);
