@@ -15,6 +15,8 @@ export interface Client {
   readonly driver: Driver;
   /** Unique in its cluster, so it also serves as the name of a lock. */
   readonly name: string;
+  /** Further clients of the same cell, which start to wait only after the fault. */
+  readonly latecomers?: readonly Client[];
 }
 
 export type DriverCommands = ReadonlyMap<Cell["client"], DriverCommand>;
@@ -42,7 +44,11 @@ export class Fleet {
 
   /** Creates the cell's client, which does not contact the cluster yet. */
   async open(cell: Cell): Promise<Client> {
-    return this.#open(await this.#driverOf(cell), cell, timeoutMsOf(cell));
+    const driver = await this.#driverOf(cell);
+    const open = () => this.#open(driver, cell, timeoutMsOf(cell));
+    const latecomers: Client[] = [];
+    while (latecomers.length < latecomersOf(cell)) latecomers.push(await open());
+    return { ...(await open()), latecomers };
   }
 
   close(): void {
@@ -107,6 +113,11 @@ export class Fleet {
         return unreachable(endpoints);
     }
   }
+}
+
+/** Only with all addresses can a served client be at a healthy follower. Each picks its node at random. */
+function latecomersOf({ client, age, endpoints, operation }: Cell): number {
+  return operation === "wait" && endpoints === "all addresses" && age !== "new" && client !== cli ? 3 : 0;
 }
 
 function timeoutMsOf({ client, operation }: Cell): number {

@@ -21,7 +21,7 @@ const leaderlessAfterMs = 3_000;
  * Any other is granted a lock here, except a CLI that waits, because its process has only one claim.
  */
 export async function arrange(cell: Cell, client: Client, cluster: SickCluster): Promise<Operation> {
-  const { driver, name } = client;
+  const { driver, name, latecomers = [] } = client;
   const { operator } = cluster;
   const { operation } = cell;
   if (operation === "hold" || operation === "close") {
@@ -34,7 +34,8 @@ export async function arrange(cell: Cell, client: Client, cluster: SickCluster):
       if ((await operator.lock(name)).holders.length > 0) throw new Error("the lock is still held");
     };
   }
-  if (cell.age !== "new" && cell.client !== cli) await takeFirstLock(client);
+  if (cell.age !== "new" && cell.client !== cli)
+    await Promise.all([client, ...latecomers].map(takeFirstLock));
   switch (operation) {
     case "try-lock":
       return (timed) => timed(() => driver.lock(`${name}/free`, { client: name, waitMs: 0 }));
@@ -46,8 +47,12 @@ export async function arrange(cell: Cell, client: Client, cluster: SickCluster):
         await pause(leaderlessAfterMs);
         await timed(() => driver.call("health", { client: name }));
       };
-    case "wait":
-      return queue(cell, client, operator);
+    case "wait": {
+      const wait = await queue(cell, client, operator);
+      return async (timed) => {
+        await Promise.all([wait(timed), ...latecomers.map((each) => timed(() => waitForFreeLock(each)))]);
+      };
+    }
     default:
       return unreachable(operation);
   }
@@ -59,6 +64,11 @@ async function takeFirstLock({ driver, name }: Client): Promise<void> {
   await take(1)
     .catch(() => take(2))
     .catch(() => take(3));
+}
+
+/** Unlike a try-lock, this request could be queued, so a client is slower to give up on it. */
+function waitForFreeLock({ driver, name }: Client): Promise<Reply> {
+  return driver.lock(`${name}/free`, { client: name });
 }
 
 async function keep({ driver, name }: Client, hold: Reply, operator: Operator): Promise<void> {
