@@ -139,6 +139,11 @@ export class ClientProxy {
     for (const link of this.#links) this.#close(link);
   }
 
+  /** Resolves when the client next sends something. */
+  async nextRequest(): Promise<void> {
+    await Promise.race([...this.#links].map(({ client }) => once(client, "data")));
+  }
+
   /** Resolves with the next response that matches, just after it was delivered. */
   response(pattern: RegExp): Promise<string> {
     return new Promise((fire) => this.#triggers.add({ pattern, drops: false, fire }));

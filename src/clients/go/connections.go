@@ -54,6 +54,7 @@ func (d *demand) nextConnection() chan struct{} {
 // roundTrip returns the response with its whole body.
 func (all *connections) roundTrip(pool *http.Transport, message *http.Request, d *demand) (*http.Response, []byte, error) {
 	var used *connection
+	sent := time.Now().Round(0)
 	ctx := httptrace.WithClientTrace(context.WithValue(message.Context(), demandKey{}, d), &httptrace.ClientTrace{
 		GetConn: func(string) {
 			d.mutex.Lock()
@@ -80,6 +81,9 @@ func (all *connections) roundTrip(pool *http.Transport, message *http.Request, d
 	}
 	defer received.Body.Close()
 	body, err := io.ReadAll(received.Body)
+	if time.Now().Round(0).Sub(sent) > pool.IdleConnTimeout { // A response that is read after a freeze may have arrived before it.
+		_ = used.Close()
+	}
 	return received, body, err
 }
 

@@ -73,9 +73,14 @@ export const resends: readonly Scenario[] = [
       await untilQuiet(scene, client);
       // The keepalives open the other connections.
       await pause(6_000);
+      // The response to a keepalive arrives during the freeze.
+      proxy.responseDelayMs = 200;
+      await proxy.nextRequest();
       client.signal("SIGSTOP");
+      await pause(1_000);
+      proxy.responseDelayMs = 0;
       // By then, a node's ping is waiting on each WebSocket.
-      await pause(52_000);
+      await pause(51_000);
       proxy.dropSilently();
       await pause(18_000);
       const call = client.request(scene.name("a"));

@@ -113,7 +113,7 @@ class Pool:
     def _take(self, origin: str, tls: ssl.SSLContext | None, request: Request) -> _Connection | None:
         usable, stale_at = [], now() - _IDLE_SECONDS_MAX
         for each in self._idle.copy():
-            if each.idle_since < stale_at or (each.origin == origin and each.tls is not tls):
+            if each.alive_at < stale_at or (each.origin == origin and each.tls is not tls):
                 if self._idle.pop(each, False):
                     each.close()
             elif each.origin == origin:
@@ -160,7 +160,9 @@ class _Connection:
         self._socket: socket.socket | None = None
         self.origin, self.tls = origin, tls
         self.used_at = 0.0
-        self.idle_since = 0.0  # On the clock that counts a suspend.
+        # When its last request was sent, on the clock that counts a suspend. A response that is read after a
+        # freeze may have arrived before it.
+        self.alive_at = 0.0
         self.is_reusable = False
         self.has_polled = False  # Its last request was a long poll.
         self._url = urllib.parse.urlsplit(origin)
@@ -191,7 +193,7 @@ class _Connection:
     def exchange(self, request: Request, tick: Tick) -> Response:
         self._tick, self._next_slice, stream = tick, request.next_slice, self._socket
         assert stream is not None
-        self.has_polled = request.held > 0
+        self.has_polled, self.alive_at = request.held > 0, now()
         if request.on_connected:
             request.on_connected(self._peer)
         lines = [
@@ -217,7 +219,7 @@ class _Connection:
             reraise_if_from_handler(error)
             raise NotHttp(str(error)) from None
         self.is_reusable &= not self._buffer  # Surplus bytes must not become the next response.
-        self.used_at, self.idle_since, self._tick, self._next_slice = time.monotonic(), now(), _never, None
+        self.used_at, self._tick, self._next_slice = time.monotonic(), _never, None
         return response
 
     def _open(self, request: Request) -> None:

@@ -16,7 +16,7 @@ import {
 import { createDial } from "./dialing.ts";
 import type { Handshake } from "./handshakes.ts";
 import { type ClientHttpRequest, type ClientHttpResponse, type HttpFailure, slowMs } from "./http-types.ts";
-import { closeExpired, idleConnections, plainPool, securedPool } from "./pools.ts";
+import { closeExpired, idleConnections, plainPool, recordUse, securedPool } from "./pools.ts";
 import { setImmediate, setTimeout } from "./timers.ts";
 
 /** Aborting `signal` aborts the request and closes its connection. */
@@ -89,6 +89,7 @@ export async function open(
       outgoing.once("socket", (socket) => {
         if (isIdle === true) socket.unref();
         dial.watch(socket);
+        recordUse(socket);
         if (!socket.connecting) return connected();
         socket.once(isSecure ? "secureConnect" : "connect", connected);
         if (unreached !== undefined) watchConnect(socket, unreached);

@@ -19,7 +19,7 @@ export interface Pool {
 
 const agentOptions = { keepAlive: true, timeout: idleMsMax };
 const pools = new Map<string, Pool>();
-const idleSince = new WeakMap<Socket, ClockSample>();
+const usedAt = new WeakMap<Socket, ClockSample>();
 
 function keyOf(url: string, ca = ""): string {
   return `${new URL(url).origin} ${ca}`;
@@ -27,7 +27,7 @@ function keyOf(url: string, ca = ""): string {
 
 export function plainPool(url: string): Pool {
   const key = keyOf(url);
-  const pool = pools.get(key) ?? { request, agent: timingIdle(new Agent(agentOptions)) };
+  const pool = pools.get(key) ?? { request, agent: new Agent(agentOptions) };
   pools.set(key, pool);
   return pool;
 }
@@ -41,9 +41,7 @@ export async function securedPool(url: string, ca: string | undefined): Promise<
   return pools.get(key) ?? import("node:https").then((https) => pools.get(key) ?? create(https));
 
   function create(https: Pick<typeof import("node:https"), "Agent" | "request">): Pool {
-    const agent = timingIdle(
-      new https.Agent({ ...agentOptions, ...(ca ? { ca } : {}), maxCachedSessions: 0 }),
-    );
+    const agent = new https.Agent({ ...agentOptions, ...(ca ? { ca } : {}), maxCachedSessions: 0 });
     const pool = { request: https.request, agent, handshakes: handshakesWith(url, ca) };
     agent.on("free", () => idleConnections(pool).length > 0 && pool.handshakes.offerIdle());
     pools.set(key, pool);
@@ -51,15 +49,16 @@ export async function securedPool(url: string, ca: string | undefined): Promise<
   }
 }
 
-function timingIdle(agent: Agent): Agent {
-  return agent.on("free", (socket: Socket) => idleSince.set(socket, readHostClocks()));
+/** Call this when a request is sent. A response that is read after a freeze may have arrived before it. */
+export function recordUse(socket: Socket): void {
+  usedAt.set(socket, readHostClocks());
 }
 
 /** After a freeze or a suspend, a request can start before the agent's timers have closed these. */
 export function closeExpired(pool: Pool): void {
   const now = readHostClocks();
   for (const socket of idleConnections(pool))
-    if (passedMs(idleSince.get(socket) ?? now, now) > idleMsMax) socket.destroy();
+    if (passedMs(usedAt.get(socket) ?? now, now) > idleMsMax) socket.destroy();
 }
 
 export function idleConnections({ agent }: Pool): readonly Socket[] {
