@@ -105,8 +105,12 @@ func (t *addressTable) recordLatency(latency time.Duration, isServed bool, now t
 
 // recordLoad follows recordLatency after a final response or `overloaded`, but not after a sick node's error. A prompt keepalive or query
 // cannot show that an overload has ended.
-func (t *addressTable) recordLoad(isBackground bool, now time.Time) {
-	t.wasQuiet = t.isQuiet && (t.wasQuiet || !isBackground || !now.Before(t.calmAt))
+func (t *addressTable) recordLoad(isServed, isBackground bool, now time.Time) {
+	if t.wasQuiet {
+		t.wasQuiet = isServed && t.latency < resendAfter
+	} else {
+		t.wasQuiet = t.isQuiet && (!isBackground || !now.Before(t.calmAt))
+	}
 }
 
 // ranked returns the matching addresses, best first. One that was last used in an earlier term may be the dead leader.

@@ -118,7 +118,7 @@ var rules = map[string]rule{
 		for _, each := range given.Responses {
 			now := time.UnixMilli(each.AtMs)
 			if table.recordLatency(milliseconds(each.Ms), each.Result == "final", now); each.Result != "retryable" {
-				table.recordLoad(each.IsBackground, now)
+				table.recordLoad(each.Result == "final", each.IsBackground, now)
 			}
 		}
 		return object{"wasQuiet": table.wasQuiet}

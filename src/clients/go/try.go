@@ -36,8 +36,8 @@ type try struct {
 	leave   func() bool             // Set if its request may be resent. Returns false if that has too many tries in flight.
 	route   route
 
-	isImpatient bool   // It is a call's short try in a cluster that was quiet, and so overdue after resendAfter.
-	node        string // The one that it probably reaches.
+	isEager bool   // It is a call's short try in a cluster that was quiet, and so overdue after resendAfter.
+	node    string // The one that it probably reaches.
 
 	overdueAt   time.Time
 	term        int64 // With leader, what the client knew last.
@@ -51,12 +51,12 @@ type try struct {
 // newTry requires the mutex.
 func (n *nodes) newTry(a *address, r request) *try {
 	t := &try{request: r, address: a, sent: time.Now(), done: make(chan struct{}), term: n.table.term, leader: n.table.leader}
-	t.isImpatient, t.node = n.table.wasQuiet && r.held == 0 && !r.isBackground(), a.node
-	patience := overdueMax
-	if t.isImpatient {
-		patience = resendAfter
+	t.isEager, t.node = n.table.wasQuiet && r.held == 0 && !r.isBackground(), a.node
+	limit := overdueMax
+	if t.isEager {
+		limit = resendAfter
 	}
-	t.overdueAt = t.sent.Add(r.held + min(r.timeout/2, patience))
+	t.overdueAt = t.sent.Add(r.held + min(r.timeout/2, limit))
 	return t
 }
 
@@ -206,7 +206,7 @@ func (n *nodes) recordResponse(t *try, result response) {
 	if t.held == 0 {
 		n.table.recordLatency(time.Since(t.sent), result.verdict == final, time.Now())
 		if result.verdict == final || result.Code == "overloaded" {
-			n.table.recordLoad(t.isBackground(), time.Now())
+			n.table.recordLoad(result.verdict == final, t.isBackground(), time.Now())
 		}
 	}
 	if isView {

@@ -135,7 +135,7 @@ const rules: Readonly<Record<string, (given: never) => object>> = {
     const table = new AddressTable([]);
     for (const { result, ms, atMs, isBackground = false } of given.responses) {
       table.recordLatency(ms, result === "final", atMs);
-      if (result !== "retryable") table.recordLoad(isBackground, atMs);
+      if (result !== "retryable") table.recordLoad(result === "final", isBackground, atMs);
     }
     return { wasQuiet: table.wasQuiet };
   },

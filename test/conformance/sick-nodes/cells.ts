@@ -56,11 +56,12 @@ export function expectationOf(cell: Cell): Expectation {
 function excuseOfNew({ endpoints, sick, fault, operation }: Cell): string | undefined {
   if (endpoints === "one address") return "its only endpoint is sick before it has discovered the members";
   if (fault !== "hung") return undefined;
+  const hasShortTimeout = operation === "try-lock" || operation === "health";
   if (endpoints === "all addresses")
-    return sick === "two of five" && operation === "health"
-      ? "each node that hangs takes half of 2 s"
+    return sick === "two of five" && hasShortTimeout
+      ? "each node that hangs takes up to half of 2 s"
       : undefined;
-  if (operation === "try-lock" || operation === "health") return "its first try uses up a timeout of 2 s";
+  if (hasShortTimeout) return "its first try uses up a timeout of 2 s";
   return sick === "two of five" ? "two tries use up the default timeout" : undefined;
 }
 

@@ -10,6 +10,8 @@ import enum
 import math
 from typing import TYPE_CHECKING, Callable
 
+from ._resends import RESEND_AFTER_SECONDS
+
 if TYPE_CHECKING:
     from ._transport import Try
 
@@ -101,12 +103,15 @@ class AddressTable:
         if not self.is_quiet:
             self._calm_at = max(self._calm_at, now + min(10 * max(latency, SLOW_SECONDS), _RECONNECT_SECONDS))
 
-    def record_load(self, is_background: bool, now: float) -> None:
+    def record_load(self, is_served: bool, is_background: bool, now: float) -> None:
         """Follows `record_latency` after a final response or `overloaded`, but not a sick node's error.
 
         A prompt keepalive or query cannot show that an overload has ended.
         """
-        self.was_quiet = self.is_quiet and (self.was_quiet or not is_background or now >= self._calm_at)
+        if self.was_quiet:
+            self.was_quiet = is_served and self.latency < RESEND_AFTER_SECONDS
+        else:
+            self.was_quiet = self.is_quiet and (not is_background or now >= self._calm_at)
 
     def ranked(self, matches: Callable[[Address], bool]) -> list[Address]:
         """Best first. An address that was last used in an earlier term may be the dead leader."""

@@ -62,9 +62,9 @@ class Discovery:
         busy = {a: a.query for a in list(table.all.values()) if a.query and not a.query.is_over}
         # Two of five nodes may hang, and two full waits would use up a new client's timeout.
         share = 0.5 if self._transport.responded_at == math.inf else 1
-        now, is_impatient = time.monotonic(), is_urgent and table.was_quiet
+        now, is_eager = time.monotonic(), is_urgent and table.was_quiet
         for each, query in busy.items():
-            if each.state is State.UNUSED and is_impatient and now - query.sent >= SLOW_SECONDS:
+            if each.state is State.UNUSED and is_eager and now - query.sent >= SLOW_SECONDS:
                 each.record_failure(State.SILENT, now)
             elif each.state is State.UNUSED and not query.has_used(share):
                 return

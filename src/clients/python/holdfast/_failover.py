@@ -41,9 +41,9 @@ class FailoverWatch:
             return
         address.slow[attempt] = None
         others = self._transport.table.ranked(lambda each: each.is_open and not each.is_same_node(address))
-        # At an open address, a patient try is just slow.
+        # At an open address, a try that is not eager is just slow.
         has_alternative = (
-            (others or address.is_shared) if attempt.is_impatient else (others and not address.is_open)
+            (others or address.is_shared) if attempt.is_eager else (others and not address.is_open)
         )
         if attempt.is_abandoned or (attempt.is_unreached and others and has_alternative):
             attempt.is_abandoned = True
@@ -64,7 +64,7 @@ class FailoverWatch:
                 del self._watched[address]
 
     def _maybe_connect_beside(self, attempt: Try) -> None:
-        """A patient call that is not overdue is no reason, because a whole fleet may be starting."""
+        """A call that is not overdue is no reason, because a whole fleet may be starting."""
         address, is_poll = attempt.address, attempt.request.held > 0
         table = self._transport.table
         # A retry after a timeout may have no time left to become overdue.

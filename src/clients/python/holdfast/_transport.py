@@ -41,12 +41,12 @@ class Try:
         self.node = address.node  # The one that it probably reaches.
         self.peer: Peer | None = None
         self.thread = 0
-        self.is_impatient = table.was_quiet and not request.held and not request.is_background
+        self.is_eager = table.was_quiet and not request.held and not request.is_background
         self.has_rotated = False  # Its response had no leader, and the next try there gets a new connection.
         self.is_unreached = False  # It is slow to get the address's first TCP connection.
         self.is_abandoned = self.is_over = False
-        patience = RESEND_AFTER_SECONDS if self.is_impatient else OVERDUE_SECONDS_MAX
-        self._overdue_at = self.sent + request.held + min(timeout / 2, patience)
+        limit = RESEND_AFTER_SECONDS if self.is_eager else OVERDUE_SECONDS_MAX
+        self._overdue_at = self.sent + request.held + min(timeout / 2, limit)
 
     @property
     def is_overdue(self) -> bool:
@@ -180,7 +180,7 @@ class Transport:
         if not request.held:
             self.table.record_latency(now - attempt.sent, is_final, now)
             if is_final or reply.body.get("code") == "overloaded":
-                self.table.record_load(request.is_background, now)
+                self.table.record_load(is_final, request.is_background, now)
         is_leaderless = reply.body.get("code") == "no-leader" or (is_view and "leader" not in reply.body)
         attempt.has_rotated = (is_leaderless or reply.verdict is Verdict.REDIRECT) and address.may_rotate(now)
         if attempt.has_rotated:

@@ -4,6 +4,7 @@
  */
 import type { TryFailure } from "../transport/classify.ts";
 import { slowMs } from "../transport/http-types.ts";
+import { resendAfterMs } from "./resends.ts";
 
 /**
  * The result of an address's latest try, best first.
@@ -126,8 +127,9 @@ export class AddressTable {
    * Follows `recordLatency` after a final response or `overloaded`, but not after a sick node's error. A prompt
    * keepalive or query cannot show that an overload has ended.
    */
-  recordLoad(isBackground: boolean, nowMs: number): void {
-    this.wasQuiet = this.isQuiet && (this.wasQuiet || !isBackground || nowMs >= this.#calmAtMs);
+  recordLoad(isServed: boolean, isBackground: boolean, nowMs: number): void {
+    if (this.wasQuiet) this.wasQuiet = isServed && this.#latencyMs < resendAfterMs;
+    else this.wasQuiet = this.isQuiet && (!isBackground || nowMs >= this.#calmAtMs);
   }
 
   /** Returns the matching addresses, best first. */

@@ -74,10 +74,10 @@ export class Discovery {
     const [addresses, queries] = [this.#addresses, this.#queries];
     // Two of five nodes may hang, and two full waits would use up a new client's timeout.
     const share = addresses.respondedAtMs === undefined ? 0.5 : 1;
-    const [nowMs, isImpatient] = [addresses.nowMs(), isUrgent && addresses.table.wasQuiet];
+    const [nowMs, isEager] = [addresses.nowMs(), isUrgent && addresses.table.wasQuiet];
     for (const [address, { attempt }] of queries) {
       if (address.state !== "unused") continue;
-      if (isImpatient && nowMs - attempt.sentMs >= slowMs) address.recordFailure("silent", nowMs);
+      if (isEager && nowMs - attempt.sentMs >= slowMs) address.recordFailure("silent", nowMs);
       else if (!addresses.isOverdue(attempt, share)) return;
     }
     const next = addresses.table.nextToOpen(nowMs, isUrgent, (each) => !queries.has(each) && matches(each));

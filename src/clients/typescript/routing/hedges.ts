@@ -8,11 +8,11 @@ const stalledMs = 2_000;
 const hedgeMsMax = 4_000;
 
 /** Longer than most elections, and gets past two nodes that hang before a default lease is in jeopardy. */
-const impatientMs = 750;
+const eagerMs = 750;
 
 /** Returns the time until `nextHedge` applies. `hedges` includes the one that starts now. */
-export function hedgeMs(leftMs: number, isImpatient = false, hedges = 1): number {
-  return Math.min(Math.max(250, leftMs / 3), isImpatient && hedges < hedgesMax ? impatientMs : hedgeMsMax);
+export function hedgeMs(leftMs: number, isEager = false, hedges = 1): number {
+  return Math.min(Math.max(250, leftMs / 3), isEager && hedges < hedgesMax ? eagerMs : hedgeMsMax);
 }
 
 export type HedgeAction =

@@ -131,7 +131,7 @@ public final class ResendTest {
   }
 
   @Test
-  public void aClientIsPatientAtFirstAndAfterASlowResponse() throws Exception {
+  public void noResendAtFirstOrAfterASlowResponse() throws Exception {
     script = request -> request.startsWith(READ) ? slowly(800, response(200, HOLDERS)) : null;
     try (Holdfast client = connect()) {
       client.holders("slow");

@@ -80,8 +80,8 @@ final class AddressTable {
    * Follows {@link #recordLatency} after a final response or {@code overloaded}, but not after a sick node's error. A
    * prompt keepalive or query cannot show that an overload has ended.
    */
-  void recordLoad(boolean isBackground, long now) {
-    wasQuiet = isQuiet && (wasQuiet || !isBackground || now >= calmAt);
+  void recordLoad(boolean isServed, boolean isBackground, long now) {
+    wasQuiet = wasQuiet ? isServed && latencyMs < Resends.RESEND_AFTER_MS : isQuiet && (!isBackground || now >= calmAt);
   }
 
   /** Returns the matching addresses, best first. */

@@ -56,11 +56,11 @@ final class FailoverWatch {
     if (!others.isEmpty() && mayPoll(address)) {
       poll(address, others.get(0), tries);
     }
-    boolean isUrgent = !address.isOpen() || tries.stream().anyMatch(each -> each.isImpatient);
+    boolean isUrgent = !address.isOpen() || tries.stream().anyMatch(each -> each.isEager);
     new Scope(cluster.threads).after(isUrgent ? AddressTable.SLOW_MS / 4 : AddressTable.SLOW_MS, () -> check(address));
   }
 
-  /** A patient call that is not overdue is no reason, because the client's whole fleet may be starting. */
+  /** A call that is not overdue is no reason, because the client's whole fleet may be starting. */
   private void maybeConnectBeside(Address address, List<Try> tries) {
     boolean hasPoll = tries.stream().anyMatch(each -> each.request.heldMs > 0);
     // A retry after a timeout may have no time left to become overdue.
@@ -74,10 +74,10 @@ final class FailoverWatch {
     }
   }
 
-  /** Lets the request of an overdue try go on to its next one. At an open address, a patient try is just slow. */
+  /** Lets an overdue try's request continue. At an open address, a try that is not eager is just slow. */
   private static void maybeMoveOn(Try attempt, boolean isOtherOpen) {
     Address address = attempt.address;
-    boolean hasAlternative = attempt.isImpatient ? isOtherOpen || address.isShared : isOtherOpen && !address.isOpen();
+    boolean hasAlternative = attempt.isEager ? isOtherOpen || address.isShared : isOtherOpen && !address.isOpen();
     if (!hasAlternative || !attempt.isOverdue()) {
       return;
     }

@@ -17,7 +17,7 @@ final class Try {
   final Scope awaited;
   final long sent = Clock.now();
   /** It is a call's short try in a cluster that was quiet, and so overdue much sooner. */
-  final boolean isImpatient;
+  final boolean isEager;
   /** With the leader, what the client knew last. */
   long term;
   String leader;
@@ -41,7 +41,7 @@ final class Try {
     nodes = cluster.nodes;
     scope = parent.child();
     awaited = scope.child();
-    isImpatient = nodes.table.wasQuiet && request.heldMs == 0 && !request.isBackground();
+    isEager = nodes.table.wasQuiet && request.heldMs == 0 && !request.isBackground();
     expectedNode = address.node;
     term = nodes.table.term;
     leader = nodes.table.leader;
@@ -90,15 +90,15 @@ final class Try {
 
   /** Returns true if this share of the time until it is overdue has passed. */
   boolean hasUsed(double share) {
-    long patienceMs = Math.min(timeoutMs / 2, isImpatient ? Resends.RESEND_AFTER_MS : OVERDUE_MS_MAX);
-    return isUnreached() || Clock.now() - sent > share * (request.heldMs + patienceMs);
+    long limitMs = Math.min(timeoutMs / 2, isEager ? Resends.RESEND_AFTER_MS : OVERDUE_MS_MAX);
+    return isUnreached() || Clock.now() - sent > share * (request.heldMs + limitMs);
   }
 
   void abandon() {
     finish(abandoned());
   }
 
-  /** Lets the request go on to its next try while this one stays open, if it may be resent. */
+  /** Lets the request continue with its next try while this one stays open, if it may be resent. */
   void maybeResend() {
     if (!awaited.isOpen() || !mayResend.getAsBoolean()) {
       return;
@@ -220,7 +220,7 @@ final class Try {
     if (request.heldMs == 0) {
       nodes.table.recordLatency(now - sent, isFinal, now);
       if (isFinal || response.hasCode("overloaded")) {
-        nodes.table.recordLoad(request.isBackground(), now);
+        nodes.table.recordLoad(isFinal, request.isBackground(), now);
       }
     }
     if (response.reason().equals("connections") || request.isRenewal && Verdict.needsToken(response)) {
