@@ -205,7 +205,8 @@ func (n *nodes) recordResponse(t *try, result response) {
 	}
 	if t.held == 0 {
 		n.table.recordLatency(time.Since(t.sent), result.verdict == final, time.Now())
-		if result.verdict == final || result.Code == "overloaded" {
+		// A prompt query is no sign of a quiet cluster, because the client's whole fleet may be starting.
+		if (result.verdict == final || result.Code == "overloaded") && (n.table.wasQuiet || !t.isDiscovery) {
 			n.table.recordLoad(result.verdict == final, t.isBackground(), time.Now())
 		}
 	}

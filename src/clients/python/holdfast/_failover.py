@@ -64,16 +64,17 @@ class FailoverWatch:
                 del self._watched[address]
 
     def _maybe_connect_beside(self, attempt: Try) -> None:
-        """A call that is not overdue is no reason, because a whole fleet may be starting."""
+        """A new client's call must be overdue for this, because its whole fleet may be starting."""
         address, is_poll = attempt.address, attempt.request.held > 0
         table = self._transport.table
+        is_settled = time.monotonic() - self._transport.responded_at > OVERDUE_SECONDS_MAX
         # A retry after a timeout may have no time left to become overdue.
         is_late = not address.is_open and bool(table.ranked(lambda each: each.state is State.SILENT))
         if is_poll and self._transport.discover_at == 0:  # Its first request is a long poll.
             self._discovery.maybe_refresh(address)
         elif is_late or attempt.is_overdue:
             self._discovery.connect(True, lambda each: not each.is_same_node(address))
-        elif address.is_open and (table.was_quiet or is_poll) and self._may_poll(address):
+        elif address.is_open and (is_settled or is_poll) and self._may_poll(address):
             self._discovery.maybe_grow(2)
 
     def _may_poll(self, address: Address) -> bool:

@@ -179,7 +179,9 @@ class Transport:
             self.endpoints.has_responded, self.responded_at = True, min(self.responded_at, now)
         if not request.held:
             self.table.record_latency(now - attempt.sent, is_final, now)
-            if is_final or reply.body.get("code") == "overloaded":
+            # A prompt query is no sign of a quiet cluster, because the client's whole fleet may be starting.
+            shows_load = self.table.was_quiet or not request.is_discovery
+            if shows_load and (is_final or reply.body.get("code") == "overloaded"):
                 self.table.record_load(is_final, request.is_background, now)
         is_leaderless = reply.body.get("code") == "no-leader" or (is_view and "leader" not in reply.body)
         attempt.has_rotated = (is_leaderless or reply.verdict is Verdict.REDIRECT) and address.may_rotate(now)

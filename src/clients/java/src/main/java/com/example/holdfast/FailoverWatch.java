@@ -60,16 +60,17 @@ final class FailoverWatch {
     new Scope(cluster.threads).after(isUrgent ? AddressTable.SLOW_MS / 4 : AddressTable.SLOW_MS, () -> check(address));
   }
 
-  /** A call that is not overdue is no reason, because the client's whole fleet may be starting. */
+  /** A new client's call must be overdue for this, because its whole fleet may be starting. */
   private void maybeConnectBeside(Address address, List<Try> tries) {
     boolean hasPoll = tries.stream().anyMatch(each -> each.request.heldMs > 0);
+    boolean isSettled = Clock.now() - nodes.respondedAt > Try.OVERDUE_MS_MAX;
     // A retry after a timeout may have no time left to become overdue.
     boolean isLate = !address.isOpen() && nodes.table.all.stream().anyMatch(each -> each.state == Address.State.SILENT);
     if (hasPoll && nodes.discoverAt == 0) { // Its first request is a long poll.
       cluster.discovery.maybeRefresh(address);
     } else if (isLate || tries.stream().anyMatch(Try::isOverdue)) {
       cluster.discovery.connect(true, each -> !each.isSameNode(address));
-    } else if (address.isOpen() && (hasPoll || nodes.table.wasQuiet) && mayPoll(address)) {
+    } else if (address.isOpen() && (hasPoll || isSettled) && mayPoll(address)) {
       cluster.discovery.maybeGrow(2);
     }
   }

@@ -20,13 +20,14 @@ final class Nodes {
   long configurationIndex;
   /** When to fetch them again. */
   long discoverAt;
+  /** The time of the first response. */
+  long respondedAt = Long.MAX_VALUE;
   /** A node has sent Holdfast-Cluster, and so is not older than 0.5.0. Safe on any thread. */
   volatile boolean hasNewNode;
 
   /** The endpoints to use if the cluster has no TLS. Null once that is ruled out. */
   private List<String> plainOrigins;
   private boolean hasFallenBack;
-  private boolean hasResponded;
 
   /** {@code isSecured} means that a token or a CA is configured, so that a missing scheme means HTTPS. */
   Nodes(String endpoints, boolean isSecured) {
@@ -68,11 +69,7 @@ final class Nodes {
   }
 
   boolean hasResponded() {
-    return hasResponded;
-  }
-
-  void recordResponse() {
-    hasResponded = true;
+    return respondedAt != Long.MAX_VALUE;
   }
 
   /** A cluster without TLS ignores tokens, so an endpoint that only pretends to be one gains nothing. */

@@ -215,11 +215,12 @@ final class Try {
       cluster.idCheck.current.id = response.cluster;
     }
     if (response.verdict != Verdict.RETRYABLE) {
-      nodes.recordResponse();
+      nodes.respondedAt = Math.min(nodes.respondedAt, now);
     }
     if (request.heldMs == 0) {
       nodes.table.recordLatency(now - sent, isFinal, now);
-      if (isFinal || response.hasCode("overloaded")) {
+      // A prompt query is no sign of a quiet cluster, because the client's whole fleet may be starting.
+      if ((isFinal || response.hasCode("overloaded")) && (nodes.table.wasQuiet || !request.isDiscovery)) {
         nodes.table.recordLoad(isFinal, request.isBackground(), now);
       }
     }
