@@ -105,7 +105,7 @@ export async function tryNode(
   };
   let cancelTimer = host.after(slowAfterMs, becomeSlow, isIdle);
   state.detach = () => {
-    isSlow = true;
+    isSlow = isLate = true;
     cancelTimer();
     if (!state.isQueued) cancelTimer = host.after(timeoutMs - slowAfterMs, giveUp, true);
     stopWatching?.();

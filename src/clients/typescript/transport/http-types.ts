@@ -44,7 +44,7 @@ export interface ClientHttpRequest {
 export interface Ending {
   /** Aborts the request. */
   end?: () => void;
-  /** Leaves the request open, but no longer keeps the process alive for it. */
+  /** No longer keeps the process alive for the request. Aborts it if it is still waiting to start a handshake. */
   detach?: () => void;
   /** Makes new connections to the host prefer another IP address, and not wait for this request's handshake. */
   demote?: () => void;

@@ -53,7 +53,8 @@ export async function open(
   let hasResponse = false;
   ending.detach = () => {
     isIdle = true;
-    if (!hasResponse) outgoing?.socket?.unref();
+    if (outgoing === undefined) ending.end?.();
+    else if (!hasResponse) outgoing.socket?.unref();
   };
   await Promise.all([isSecure && reloadCa(ca), reloadToken(given)]);
   const pool = isSecure ? await securedPool(url, caFor(ca)) : plainPool(url);

@@ -106,7 +106,8 @@ export class Connection {
       const pending = { path, request, resolve, reject, isAwaited: request.isIdle !== true };
       const { ending = {} } = request;
       ending.end = () => this.#abort(n);
-      ending.detach = () => this.#detach(this.#pending.get(n));
+      ending.detach = () =>
+        this.#socket === undefined ? this.#abort(n) : this.#detach(this.#pending.get(n));
       ending.demote = this.#demote;
       if (pending.isAwaited && this.#awaited++ === 0) this.#socket?.ref();
       this.#pending.set(n, pending);
