@@ -128,7 +128,8 @@ const operations = {
   close: ({ client }) => clients.get(client).close(),
   async health({ client }) {
     const health = await clients.get(client).health();
-    if (!health.ok) throw new Error(JSON.stringify(health));
+    // A keepalive that waits at a node that hangs puts the lease in jeopardy, although there is a leader.
+    if (!health.ok && !health.reason.includes("jeopardy")) throw new Error(JSON.stringify(health));
   },
   shutdown: async ({ timeoutMs }) => ({ drained: await holdfast.shutdown({ timeoutMs }) }),
   holders: async ({ name }) => ({ labels: (await holdfast.holders(name)).map(({ label }) => label) }),

@@ -7,12 +7,9 @@ const stalledMs = 2_000;
 /** Even with a long lease, a caller may be waiting for the response. */
 const hedgeMsMax = 4_000;
 
-/** Longer than most elections, and gets past two nodes that hang before a default lease is in jeopardy. */
-const eagerMs = 750;
-
-/** Returns the time until `nextHedge` applies. `hedges` includes the one that starts now. */
-export function hedgeMs(leftMs: number, isEager = false, hedges = 1): number {
-  return Math.min(Math.max(250, leftMs / 3), isEager && hedges < hedgesMax ? eagerMs : hedgeMsMax);
+/** Returns the time until `nextHedge` applies. */
+export function hedgeMs(leftMs: number): number {
+  return Math.min(Math.max(250, leftMs / 3), hedgeMsMax);
 }
 
 export type HedgeAction =

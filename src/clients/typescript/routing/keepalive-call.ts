@@ -28,7 +28,6 @@ export class KeepAliveCall {
   respondedMs = Number.NEGATIVE_INFINITY;
   isDone = false;
   readonly #endMs: number;
-  #pauseMs = 0;
   #cancelTimer = (): void => undefined;
   #resolve: (response: ApiResponse | undefined | Promise<never>) => void = () => undefined;
 
@@ -44,18 +43,11 @@ export class KeepAliveCall {
     const { addresses } = this.routing;
     const [nowMs, hedges] = [addresses.nowMs(), [...this.hedges]];
     const leftMs = this.#endMs - nowMs;
-    // A cluster that is short of connections must not get more.
-    const pauseMs = hedgeMs(
-      leftMs,
-      addresses.table.wasQuiet && addresses.table.size !== 1,
-      hedges.length + 1,
-    );
-    const overdueMs = 0.9 * Math.min(pauseMs, this.#pauseMs);
-    this.#pauseMs = pauseMs;
+    const pauseMs = hedgeMs(leftMs);
     const pendingMs = hedges.map(({ pending }) => nowMs - (pending?.sentMs ?? nowMs));
     for (const { pending } of hedges) {
-      if (pending === undefined || nowMs - pending.sentMs < overdueMs) continue;
-      addresses.recordSilence(pending, overdueMs);
+      if (pending === undefined || nowMs - pending.sentMs < 0.9 * pauseMs) continue;
+      addresses.recordSilence(pending, 0.9 * pauseMs);
       this.request.onFailure(pending.address.url, "no response");
     }
     if (addresses.table.candidates(true).every((each) => this.tried.includes(each)))

@@ -80,7 +80,6 @@ function requestsTo({ clock, createHost, known }: ThreadState, task: RenewalTask
       endpoints,
       clusterId,
       isAnonymous,
-      wasQuiet: task.wasQuiet,
       timeoutMs: lease.leaseMs,
       learnEveryMs,
       host,
