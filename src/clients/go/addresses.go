@@ -55,7 +55,7 @@ func (a *address) mayRotate(now time.Time) bool {
 		return false
 	}
 	a.rotations++
-	a.rotateAt = now.Add(min(slowAfter<<min(a.rotations, 16), reconnectPause))
+	a.rotateAt = now.Add(min(slowAfter<<min(a.rotations, 16)>>freeRotations, reconnectPause))
 	return true
 }
 

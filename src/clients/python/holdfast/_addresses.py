@@ -68,7 +68,8 @@ class Address:
         if not self.is_shared or (self.rotations >= _FREE_ROTATIONS and now < self._rotate_at):
             return False
         self.rotations += 1
-        self._rotate_at = now + min(SLOW_SECONDS * (1 << min(self.rotations, 16)), _RECONNECT_SECONDS)
+        pause = SLOW_SECONDS * 2.0 ** min(self.rotations - _FREE_ROTATIONS, 16)
+        self._rotate_at = now + min(pause, _RECONNECT_SECONDS)
         return True
 
 

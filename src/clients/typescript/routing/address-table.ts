@@ -70,7 +70,7 @@ export class Address {
    */
   mayRotate(nowMs: number): boolean {
     if (!this.isShared || (this.rotations >= freeRotations && nowMs < this.#rotateAtMs)) return false;
-    this.#rotateAtMs = nowMs + Math.min(slowMs * 2 ** ++this.rotations, reconnectMs);
+    this.#rotateAtMs = nowMs + Math.min(slowMs * 2 ** (++this.rotations - freeRotations), reconnectMs);
     return true;
   }
 }

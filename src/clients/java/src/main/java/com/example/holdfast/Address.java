@@ -78,7 +78,8 @@ final class Address {
       return false;
     }
     rotations++;
-    rotateAt = now + Math.min(AddressTable.SLOW_MS << Math.min(rotations, 16), AddressTable.RECONNECT_MS);
+    long pauseMs = AddressTable.SLOW_MS << Math.min(rotations, 16) >> FREE_ROTATIONS;
+    rotateAt = now + Math.min(pauseMs, AddressTable.RECONNECT_MS);
     return true;
   }
 
