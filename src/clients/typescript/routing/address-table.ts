@@ -132,6 +132,11 @@ export class AddressTable {
     else this.wasQuiet = this.isQuiet && (!isBackground || nowMs >= this.#calmAtMs);
   }
 
+  /** Like `recordLoad` for a prompt keepalive of the renewal thread, which has its own table. */
+  recordQuiet(nowMs: number): void {
+    this.wasQuiet ||= nowMs >= this.#calmAtMs;
+  }
+
   /** Returns the matching addresses, best first. */
   ranked(matches: AddressFilter): Address[] {
     return this.all.filter(matches).sort((a, b) => this.#rankOf(a) - this.#rankOf(b));

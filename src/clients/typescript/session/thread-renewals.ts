@@ -145,7 +145,7 @@ function renew(thread: ThreadState, task: RenewalTask): void {
    */
   const report = (): void => {
     const at = mainClock.translate(clock.host.readClocks());
-    const endpoints = requests.members;
+    const { members: endpoints, wasQuiet } = requests;
     port.postMessage({
       at,
       startAt: start.at,
@@ -153,6 +153,7 @@ function renew(thread: ThreadState, task: RenewalTask): void {
       lease: keeper.current(),
       renewals,
       endpoints,
+      wasQuiet,
     } satisfies LeaseReport);
   };
 

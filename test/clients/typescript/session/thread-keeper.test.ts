@@ -182,3 +182,17 @@ it.each([0, 100])(
     expect(lock.state).toBe("healthy");
   },
 );
+
+it("prompt keepalives in the thread let the main thread resend early again after a slow response", async () => {
+  world = await createWorld({ members: 3 });
+  const endpoints = ["http://n1", "http://n2", "http://n3"];
+  const app = new VirtualApplication(world, { endpoints, faults: () => ({ responseDelayMs: 600 }) });
+  await world.until(app.holdfast.lock("a"));
+  app.faults = undefined;
+  await world.advance(60_000);
+  app.faults = failing("GET cluster", "undelivered", 1);
+
+  const health = await world.until(app.holdfast.health());
+
+  expect(health).toMatchObject({ ok: true });
+});
