@@ -1,6 +1,6 @@
 /**
- * Reads the memory limit that the kernel enforces on this process. `process.constrainedMemory()` does not fit: it
- * also returns soft limits, and misses a limit on a parent, such as a systemd slice.
+ * Reads the memory limit and the CPU quota that the kernel enforces on this process. `process.constrainedMemory()`
+ * does not fit: it also returns soft limits, and misses a limit on a parent, such as a systemd slice.
  */
 import { readFileSync } from "node:fs";
 import { posix } from "node:path";
@@ -10,20 +10,41 @@ type ReadFile = (path: string) => string;
 
 /** Returns the lowest hard limit of the process's cgroup and its ancestors. Without one, exceeds any host's memory. */
 export function cgroupLimitBytes(read: ReadFile = readOrEmpty): number {
+  const { isV1, directories } = cgroupOf("memory", read);
+  const limits = directories.flatMap((directory) =>
+    isV1 ? v1Limits(directory, read) : [read(`${directory}/memory.max`)],
+  );
+  return Math.min(...limits.map((limit) => Number(limit) || Infinity));
+}
+
+/** Returns the lowest CPU quota of the process's cgroup and its ancestors, or Infinity. */
+export function cgroupQuotaMillicores(read: ReadFile = readOrEmpty): number {
+  const { isV1, directories } = cgroupOf("cpu", read);
+  const quotas = directories.map((directory) => {
+    const [quota, period] = isV1
+      ? [read(`${directory}/cpu.cfs_quota_us`), read(`${directory}/cpu.cfs_period_us`)]
+      : read(`${directory}/cpu.max`).split(" ");
+    return (1_000 * Number(quota)) / Number(period);
+  });
+  // No quota is -1 in v1, and "max" in v2.
+  return Math.min(...quotas.filter((quota) => quota > 0));
+}
+
+function cgroupOf(
+  controller: "memory" | "cpu",
+  read: ReadFile,
+): { readonly isV1: boolean; readonly directories: readonly string[] } {
   const groups = read("/proc/self/cgroup");
-  // A host with both versions has the memory controller in only one.
-  const v1 = /^\d+:(?:[^:\n]*,)?memory(?:,[^:\n]*)?:(.*)$/m.exec(groups)?.[1];
+  // A host with both versions has each controller in only one.
+  const v1 = new RegExp(`^\\d+:(?:[^:\\n]*,)?${controller}(?:,[^:\\n]*)?:(.*)$`, "m").exec(groups)?.[1];
   const group = v1 ?? /^0::(.*)$/m.exec(groups)?.[1];
-  if (group === undefined) return Infinity;
-  const type = v1 === undefined ? / - cgroup2 / : / - cgroup \S+ \S*\bmemory\b/;
-  const limits = read("/proc/self/mountinfo")
+  if (group === undefined) return { isV1: false, directories: [] };
+  const type = v1 === undefined ? / - cgroup2 / : new RegExp(` - cgroup \\S+ \\S*\\b${controller}\\b`);
+  const directories = read("/proc/self/mountinfo")
     .split("\n")
     .filter((mount) => type.test(mount))
-    .flatMap((mount) => directoriesOf(group, mount))
-    .flatMap((directory) =>
-      v1 === undefined ? [read(`${directory}/memory.max`)] : v1Limits(directory, read),
-    );
-  return Math.min(...limits.map((limit) => Number(limit) || Infinity));
+    .flatMap((mount) => directoriesOf(group, mount));
+  return { isV1: v1 !== undefined, directories };
 }
 
 /** Returns the directories of a cgroup and of its ancestors. A container's mount shows only a subtree. */

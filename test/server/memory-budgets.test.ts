@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { cgroupLimitBytes } from "../../src/server/cgroup-limit.ts";
+import { cgroupLimitBytes, cgroupQuotaMillicores } from "../../src/server/cgroup-limit.ts";
 import { memoryBudgetsOf } from "../../src/server/memory-budgets.ts";
 
 const mib = 2 ** 20;
@@ -37,4 +37,32 @@ it.each<[string, string, string, Record<string, string>, number]>([
   };
 
   expect(cgroupLimitBytes((path) => files[path] ?? "")).toBe(expected);
+});
+
+const v1Cpu = "40 36 0:36 / /v1 rw - cgroup cgroup rw,cpu,cpuacct\n";
+const v1Quota = (micros: string) => ({
+  "/v1/a/cpu.cfs_quota_us": micros,
+  "/v1/a/cpu.cfs_period_us": "50000\n",
+});
+
+it.each<[string, string, string, Record<string, string>, number]>([
+  ["a v2 container", "0::/", v2, { "/v2/cpu.max": "25000 100000\n" }, 250],
+  [
+    "a v2 slice",
+    "0::/a/b",
+    v2,
+    { "/v2/a/b/cpu.max": "max 100000\n", "/v2/a/cpu.max": "50000 100000\n" },
+    500,
+  ],
+  ["a v1 quota", "3:cpuset:/b\n2:cpu,cpuacct:/a\n0::/", v2 + v1Cpu, v1Quota("25000\n"), 500],
+  ["no v1 quota", "2:cpu,cpuacct:/a", v1Cpu, v1Quota("-1\n"), Infinity],
+  ["no cgroups", "", "", {}, Infinity],
+])("the CPU quota is the lowest one, with %s", (_, groups, mounts, quotas, expected) => {
+  const files: Record<string, string> = {
+    ...quotas,
+    "/proc/self/cgroup": groups,
+    "/proc/self/mountinfo": mounts,
+  };
+
+  expect(cgroupQuotaMillicores((path) => files[path] ?? "")).toBe(expected);
 });
