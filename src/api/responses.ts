@@ -478,6 +478,28 @@ export const responseSchemas = {
       settings: numbers,
       joining: listOf(ref("Joiner")),
       memory: ref("Memory"),
+      load: ref("Load"),
+    },
+  ),
+  Load: shape(
+    {
+      busyPercent: {
+        ...count,
+        description:
+          "Median utilization of the leader's event loop or of its CPU quota, whichever is higher. All figures cover about the last 10 s.",
+      },
+      millicores: { ...count, description: "CPU time that the leader's process used." },
+      requestsPerSecond: {
+        ...count,
+        description: "Requests served or rejected, in any protocol. Each operation of a batch counts too.",
+      },
+    },
+    {
+      quotaMillicores: { ...count, description: "The CPU quota of the leader's cgroup, if it has one." },
+      topToken: {
+        ...shape({ name: text, percent: count, requestsPerSecond: count }),
+        description: "The access token that sent more than half of the requests, and at least 50 per second.",
+      },
     },
   ),
   Memory: shape({

@@ -64,6 +64,10 @@ export const memberProblems = {
     summary: "has a clock that differs from those of most other members",
     remedy: "Check its time synchronization. Leases are safe, but job alerts and timestamps may be wrong.",
   },
+  "cpu-short": {
+    summary: "is short of CPU time",
+    remedy: "Give it more, or reduce the load. `holdfast why` and the leader's status page show the load.",
+  },
 } as const satisfies Record<string, ProblemEntry>;
 
 export type MemberProblem = keyof typeof memberProblems;
@@ -74,12 +78,15 @@ export function isMemberProblem(code: string): code is MemberProblem {
   return Object.hasOwn(memberProblems, code);
 }
 
+/** Load follows the leadership, so moving it away from a busy leader would only add elections. */
+const rankedCodes = memberProblemCodes.filter((code) => code !== "cpu-short");
+
 /**
  * Returns a member's fitness to lead: 0 if it is fit, and higher if it is worse. Each problem is one bit, so two
  * members are ordered by the worst problem that they do not share.
  */
 export function rankFor(problems: readonly MemberProblem[]): number {
-  return memberProblemCodes.reduce((rank, code) => 2 * rank + Number(problems.includes(code)), 0);
+  return rankedCodes.reduce((rank, code) => 2 * rank + Number(problems.includes(code)), 0);
 }
 
 /** Returns the problem and its remedy, as two or three sentences for an operator. */

@@ -2,6 +2,7 @@
 import { resourceNameOf } from "../api/names.ts";
 import type { ClusterView } from "../api/types.ts";
 import { explainJob, queueProblemOf } from "./explain-job.ts";
+import { explainLoad } from "./explain-load.ts";
 import { explainLock } from "./explain-lock.ts";
 import { type Explanation, type ExplanationClock, type NextStep, operandOf, those } from "./explanation.ts";
 import { type AttentionFacts, type ClusterFacts, kindOf, type NameFacts } from "./facts.ts";
@@ -54,7 +55,7 @@ export function attentionOf(facts: AttentionFacts, clock: ExplanationClock): Att
   const { cluster, names, omitted } = facts;
   const all = [
     explainCluster(facts),
-    ...(hasLeaderContact(cluster) ? explainLimits(cluster) : []),
+    ...(hasLeaderContact(cluster) ? those(explainLoad(cluster), ...explainLimits(cluster)) : []),
     ...names.map((name) => explainName(name, clock)),
   ];
   return {

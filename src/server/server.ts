@@ -24,6 +24,7 @@ import { signSequencer } from "../fencing/signature.ts";
 import { AddressBook } from "./addresses.ts";
 import { firstToExpire } from "./certs/folder.ts";
 import { type CertificateReloader, loadCertificates, type PortTls } from "./certs/reloader.ts";
+import { cgroupQuotaMillicores } from "./cgroup-limit.ts";
 import { ClockOffsets, clockIntervalMs } from "./clock-offsets.ts";
 import { bindAddressOf } from "./config/address.ts";
 import { anonymousRole, type ClusterConfig, type MemberConfig } from "./config/types.ts";
@@ -41,6 +42,7 @@ import { appliedChangesOf } from "./history/records.ts";
 import { LazyIssuers } from "./identity/lazy-issuers.ts";
 import { checkNotLoopback } from "./loopback-check.ts";
 import { type MemoryBudgets, memoryBudgetsOf } from "./memory-budgets.ts";
+import { LeaderLoad } from "./metrics/leader-load.ts";
 import type { Gauges, Metrics } from "./metrics/metrics.ts";
 import { createNode } from "./node/driver.ts";
 import type { NodeDriver, NodeHost } from "./node/host.ts";
@@ -174,6 +176,7 @@ class RunningServer implements Server {
   #stopCheck: StopCheck | undefined;
   #history: NodeHistory | undefined;
   readonly #metrics: Metrics;
+  readonly #load = new LeaderLoad(cgroupQuotaMillicores);
   #telemetry: Telemetry | undefined;
   readonly #budgets: MemoryBudgets;
   #ticker: NodeJS.Timeout | undefined;
@@ -359,6 +362,8 @@ class RunningServer implements Server {
       isStopping: () => this.#closing !== undefined,
       reasonsNotToStop: () => this.#stopCheck?.reasons(),
       metrics: this.#metrics,
+      onRequest: (token) => this.#load.recordRequest(token),
+      load: () => this.#load.report,
       onResponse: (route, status, ms) => this.#metrics.recordResponse(route, status, ms),
       onRejection: (code) => this.#metrics.recordProblem(code),
       onLimit: createLimitSignals(log, (code, limit) => this.#metrics.recordLimit(code, limit)),
@@ -438,7 +443,13 @@ class RunningServer implements Server {
       countSessions(start.state),
       start.snapshot?.index ?? 0,
     );
-    const telemetry = new Telemetry({ log, metrics: this.#metrics, timing, driver: () => this.#driver });
+    const telemetry = new Telemetry({
+      log,
+      metrics: this.#metrics,
+      load: this.#load,
+      timing,
+      driver: () => this.#driver,
+    });
     this.#telemetry = telemetry;
     this.#history?.start(start.state);
     const driver = createNode({
@@ -498,6 +509,7 @@ class RunningServer implements Server {
         ...(this.#certificates?.problems() ?? []),
         ...this.#issuers.problems(),
         ...this.#clockOffsets.problems(),
+        ...this.#load.problems(),
       ],
       timings: this.#metrics,
       trace: telemetry.recordEvent,

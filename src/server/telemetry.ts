@@ -6,6 +6,7 @@ import { countSessions } from "../core/locks/records.ts";
 import type { ClusterConfig } from "./config/types.ts";
 import type { AuditEntry } from "./frontend/handlers/contract.ts";
 import type { OnLimit } from "./frontend/listener/limits.ts";
+import type { LeaderLoad, ProcessTimes } from "./metrics/leader-load.ts";
 import type { Gauges, Metrics } from "./metrics/metrics.ts";
 import { OldestClaims } from "./metrics/oldest-claims.ts";
 import { EventLog } from "./node/event-log.ts";
@@ -18,6 +19,7 @@ import { type RaftStorage, withWrites } from "./storage/contract.ts";
 export interface TelemetryOptions {
   readonly log: Logger;
   readonly metrics: Metrics;
+  readonly load: LeaderLoad;
   readonly timing: ClusterConfig["timing"];
   readonly driver: () => NodeDriver | undefined;
 }
@@ -28,10 +30,20 @@ type OtherGauges = Pick<
   "memory" | "noteBytesMax" | "connections" | "connectionsMax" | "watchers" | "issuers"
 >;
 
-/** The interval between checks for unreachable members. */
-const reachabilityCheckMs = 1_000;
+/** The interval between checks for unreachable members, and between samples of the load. */
+const checkMs = 1_000;
 
 const monotonicMs = (): number => performance.now();
+
+function cpuMs(): number {
+  const { user, system } = process.cpuUsage();
+  return (user + system) / 1_000;
+}
+
+function processTimes(): ProcessTimes {
+  const { idle, active } = performance.eventLoopUtilization();
+  return { elapsedMs: idle + active, busyMs: active, cpuMs: cpuMs() };
+}
 
 export class Telemetry {
   readonly #options: TelemetryOptions;
@@ -52,10 +64,7 @@ export class Telemetry {
       tickMs: timing.tickMs,
       slowWriteMs: timing.electionTimeoutMs / 2,
       monotonicMs,
-      cpuMs: () => {
-        const { user, system } = process.cpuUsage();
-        return (user + system) / 1_000;
-      },
+      cpuMs,
       gcMs: () => metrics.gcMs,
     });
   }
@@ -91,11 +100,14 @@ export class Telemetry {
 
   /** Returns how late the tick is. */
   recordTick(driver: NodeDriver): number {
-    const { metrics, timing } = this.#options;
+    const { metrics, load, timing } = this.#options;
     const tick = this.#stallDetector.recordTick();
     metrics.recordTick(tick);
-    const ticksPerCheck = Math.max(1, Math.round(reachabilityCheckMs / timing.tickMs));
-    if (++this.#ticks % ticksPerCheck === 0) this.#reachabilityLog.check(driver.status());
+    const ticksPerCheck = Math.max(1, Math.round(checkMs / timing.tickMs));
+    if (++this.#ticks % ticksPerCheck === 0) {
+      this.#reachabilityLog.check(driver.status());
+      load.sample(processTimes(), driver.isServing);
+    }
     return tick.lateMs;
   }
 
@@ -116,6 +128,7 @@ export class Telemetry {
       notes: state.notes.size,
       noteBytes: state.noteBytes,
       clusterTimeMs,
+      load: this.#options.load.report,
       ...others,
     };
   }

@@ -45,6 +45,16 @@ export const metricCatalog = {
   late_ticks_total: counter(
     "ticks that ran more than five tick intervals late because the process was stalled",
   ),
+  leader_busy_ratio: gauge(
+    "leader only: median utilization of the event loop or of the CPU quota, whichever is higher, over the last 10 seconds",
+  ),
+  leader_requests_per_second: gauge(
+    "leader only: requests served or rejected in any protocol, over the last 10 seconds; includes each operation of a batch",
+  ),
+  leader_top_token_ratio: gauge(
+    "leader only: one access token's share of those requests; absent unless it sent more than half, and at least 50 per second",
+    "token",
+  ),
   tls_start_timestamp_seconds: gauge(
     "start of the validity period of each of this node's certificates, in Unix seconds",
     "certificate",

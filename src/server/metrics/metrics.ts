@@ -23,6 +23,7 @@ import { AppliedCounts, type AppliedEntryId } from "./applied.ts";
 import { type MetricEntry, type MetricName, metricCatalog, metricPrefix } from "./catalog.ts";
 import { Distribution, Distributions } from "./distribution.ts";
 import { EventLoopDelay } from "./event-loop-delay.ts";
+import type { LoadReport } from "./leader-load.ts";
 
 /** The gauge values of the process, read at scrape time. */
 export interface Gauges {
@@ -40,6 +41,7 @@ export interface Gauges {
   readonly noteBytes: number;
   readonly noteBytesMax: number;
   readonly memory: MemoryReport;
+  readonly load?: LoadReport | undefined;
   readonly clusterTimeMs: number;
   /** Open client connections. */
   readonly connections: number;
@@ -199,6 +201,7 @@ export class Metrics implements Timings {
     this.#collectProcess();
     this.#collectResponses();
     this.#collectApplied();
+    this.#collectLoad(gauges?.load);
     if (gauges !== undefined) this.#collectNode(gauges);
     const jobs = gauges?.jobs.filter(({ name }) => mayRead(name)) ?? [];
     return (await Promise.all([this.#registry.metrics(), renderJobMetrics(jobs, Date.now())])).join("\n");
@@ -235,6 +238,14 @@ export class Metrics implements Timings {
     for (const [mode, count] of granted) this.#setTotal("claims_granted_total", count, { mode });
     for (const [reason, count] of holdsEnded) this.#setTotal("holds_ended_total", count, { reason });
     for (const [reason, count] of waitsEnded) this.#setTotal("waits_ended_total", count, { reason });
+  }
+
+  #collectLoad(load: LoadReport | undefined): void {
+    this.#set("leader_busy_ratio", load && load.busyPercent / 100);
+    this.#set("leader_requests_per_second", load?.requestsPerSecond);
+    this.#gauges.get("leader_top_token_ratio")?.reset();
+    const top = load?.topToken;
+    if (top !== undefined) this.#set("leader_top_token_ratio", top.percent / 100, { token: top.name });
   }
 
   #collectNode(gauges: Gauges): void {

@@ -123,6 +123,22 @@ describe("the metrics catalog", () => {
 });
 
 describe("published metrics", () => {
+  it("include the load only while the node reports one", async () => {
+    const topToken = { name: "web", percent: 80, requestsPerSecond: 400 };
+    let load: Gauges["load"] = { busyPercent: 95, millicores: 900, requestsPerSecond: 500, topToken };
+    const metrics = metricsOf(() => ({ ...gaugesOf([]), load }));
+    const published = async () =>
+      [...(await samplesOf(metrics))].filter(([name]) => name.startsWith("holdfast_leader_"));
+
+    expect(await published()).toEqual([
+      ["holdfast_leader_busy_ratio", 0.95],
+      ["holdfast_leader_requests_per_second", 500],
+      ['holdfast_leader_top_token_ratio{token="web"}', 0.8],
+    ]);
+    load = undefined;
+    expect(await published()).toEqual([]);
+  });
+
   it("count writes, responses, late ticks and Raft events", async () => {
     const metrics = metricsOf();
     metrics.recordWrite(3, 4);

@@ -1,5 +1,6 @@
 /** Options and interface of the HTTP server. The server accesses the node only through `node/contract.ts`. */
 import type { Caller } from "../../../api/access.ts";
+import type { ClusterView } from "../../../api/types.ts";
 import type { HistoryReader } from "../../history/contract.ts";
 import type { HoldfastNode } from "../../node/contract.ts";
 import type { ReportedBudgets } from "../../node/memory-report.ts";
@@ -56,6 +57,10 @@ export interface HttpServerOptions extends GateOptions {
     text(mayRead: (name: string) => boolean): Promise<string>;
     recordBackup?(): void;
   };
+  /** Called for each request and each operation of a batch, served or rejected, with its access token's name. */
+  onRequest?(token: string | undefined): void;
+  /** Returns the load for the cluster status, or undefined if this node is not the leader. */
+  load?(): ClusterView["load"];
   /** Called after each response. `route` is an ID from the route table, or `none`. */
   onResponse?(route: string, status: number, ms: number): void;
   /** Called for each error response, including errors inside a batch response. */

@@ -18,6 +18,7 @@ export const dispatch: Dispatch = (context, incoming) => {
   const { options, admission } = context;
   const { request, match, target, authorization, connection, handler } = incoming;
   const { needsConfirmedRead } = authorization;
+  options.onRequest?.(request.caller.name);
   const problem = wrongClusterProblem(options, request.headers) ?? authorization.problem;
   if (problem !== undefined) return problem;
   const validationError = needsConfirmedRead ? undefined : validateForRoute(match.id, request);

@@ -147,8 +147,10 @@ export class Frames {
       bytes,
       order: this.#order,
       handle: () =>
-        this.#guard(() => ("problem" in framed ? this.#reject(n, framed.problem) : this.#handle(framed))),
-      reject: () => this.#guard(() => this.#reject(n, tooManyRequests)),
+        this.#guard(() =>
+          "problem" in framed ? this.#rejectEarly(n, framed.problem) : this.#handle(framed),
+        ),
+      reject: () => this.#guard(() => this.#rejectEarly(n, tooManyRequests)),
     });
   }
 
@@ -196,6 +198,12 @@ export class Frames {
 
   #idOf(n: number): string {
     return `${this.#id}-${n.toString(36)}`;
+  }
+
+  /** Rejects a request that `dispatch` has not counted. */
+  #rejectEarly(n: number, problem: Problem): void {
+    this.#context.options.onRequest?.(callerOf(this.#from.identify()).name);
+    this.#reject(n, problem);
   }
 
   #reject(n: number, problem: Problem, route: NodeRoute | "none" = "none"): void {

@@ -110,6 +110,11 @@ export function createApp(context: HttpContext, proxy?: LeaderProxy): FastifyIns
     const { headers } = message;
     const caller = headers[urgentHeader] === undefined ? undefined : peekCaller(options, message);
     const requestClass = classOf(target.match, { headers, body: undefined, caller }, options.node());
+    // Such a request never reaches `dispatch`, which counts the others.
+    const rejectEarly = (problem: Problem): void => {
+      options.onRequest?.(peekCaller(options, message).name);
+      sendProblem(context, problem, request, reply);
+    };
     context.requestQueue.submit(requestClass, {
       realm: () => realmOfCaller(peekCaller(options, message)),
       // Fastify reads the body asynchronously, so the handler runs after `handle` has returned.
@@ -119,9 +124,9 @@ export function createApp(context: HttpContext, proxy?: LeaderProxy): FastifyIns
         message[authorizationKey] = authorization;
         const problem = authorization.problem ?? reserveBody(context, requestClass, request, reply);
         if (problem === undefined) done();
-        else sendProblem(context, problem, request, reply);
+        else rejectEarly(problem);
       },
-      reject: () => sendProblem(context, tooManyRequests, request, reply),
+      reject: () => rejectEarly(tooManyRequests),
     });
   });
   app.addHook("onResponse", (request, reply, done) => {

@@ -37,6 +37,8 @@ export interface RedisConnectionHost {
   unread(): number;
   readonly unreadMax: number;
   readonly onLimit?: OnLimit | undefined;
+  /** Called for each command, with the name of the client's access token. */
+  readonly onRequest?: ((token: string | undefined) => void) | undefined;
   /** Called for an unknown command. */
   onUnsupported(name: string): void;
   /** Called when a request is denied for lack of permissions. */
@@ -154,6 +156,7 @@ export class RedisConnection {
     try {
       for (const request of this.#reader.take(bytes)) {
         this.requests++;
+        this.#host.onRequest?.(callerOf(this.#identified).name);
         if (!this.hasAnyRight && this.#pending.length >= handshakePendingMax)
           throw new RespProtocolError("too many pipelined requests");
         this.#enqueueReply(this.#admit(request), request);

@@ -30,6 +30,7 @@ export interface RedisOptions extends GateOptions {
   /** Called when a command or script is not supported. */
   onUnsupported(what: string, why: string): void;
   readonly onLimit?: OnLimit | undefined;
+  readonly onRequest?: RedisConnectionHost["onRequest"];
   /** Called when a request is denied for lack of permissions. */
   onDenied(why: string, from: Sender): void;
   /** Called when a proxied connection to the leader fails or breaks. */
@@ -171,7 +172,7 @@ export class RedisServer implements OtherProtocol {
 
   #serveLocally(open: OpenConnection, address: Pick<RedisConnectionHost, "host" | "port">): void {
     const { socket } = open;
-    const { access, node, onDenied, onLimit, onUnsupported } = this.#options;
+    const { access, node, onDenied, onLimit, onRequest, onUnsupported } = this.#options;
     const senderOf = (token: string | undefined): Sender => ({
       headers: token === undefined ? {} : { "holdfast-token": token },
       socket,
@@ -191,6 +192,7 @@ export class RedisServer implements OtherProtocol {
       unread: () => socket.writableLength,
       unreadMax: this.#limits.responseBytes,
       onLimit,
+      onRequest,
       onDenied: (why, token) => onDenied(why, senderOf(token)),
       onUnsupported: (command) => onUnsupported(`command ${command.slice(0, 64)}`, "unknown"),
     };

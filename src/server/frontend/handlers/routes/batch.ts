@@ -120,10 +120,10 @@ class RunningBatch {
     for (const [i, operation] of operations.entries()) {
       try {
         const problem = this.#submit(operation, i);
-        if (problem !== undefined) this.#reject(i, problem);
+        if (problem !== undefined) this.#rejectEarly(i, problem);
       } catch (error) {
         if (!(error instanceof ProblemError)) throw error;
-        this.#reject(i, error.problem);
+        this.#rejectEarly(i, error.problem);
       }
     }
   }
@@ -151,7 +151,7 @@ class RunningBatch {
         const problem = this.#exchange.isOver ? undefined : this.#begin(op, translated, i);
         if (problem !== undefined) this.#reject(i, problem);
       },
-      reject: () => this.#reject(i, tooManyRequests),
+      reject: () => this.#rejectEarly(i, tooManyRequests),
     });
     return undefined;
   }
@@ -212,6 +212,13 @@ class RunningBatch {
 
   #settleReservations(isSent: boolean): void {
     for (const reservation of this.#reservations.splice(0)) reservation.settle(isSent);
+  }
+
+  /** Rejects an operation that `dispatch` has not counted. */
+  #rejectEarly(i: number, problem: Problem): void {
+    const { context, request } = this.#exchange;
+    context.options.onRequest?.(request.caller.name);
+    this.#reject(i, problem);
   }
 
   #reject(i: number, problem: Problem): void {

@@ -52,6 +52,7 @@ function clusterView(
   status: NodeStatus,
   { state, clusterTimeMs, revision }: View,
 ): ClusterView {
+  const load = options.load?.();
   return {
     ...(status.clusterId === undefined ? undefined : { clusterId: status.clusterId }),
     ...(options.clusterName === undefined ? undefined : { name: options.clusterName }),
@@ -65,6 +66,7 @@ function clusterView(
     revision,
     ...(state.settings === undefined ? undefined : { settings: { ...state.settings } }),
     ...(options.memoryBudgets && { memory: memoryReportOf(state, options.memoryBudgets) }),
+    ...(load && { load }),
     counts: {
       sessions: countSessions(state),
       claimsHeld: state.heldCount,
