@@ -167,3 +167,32 @@ tests:
     alert_rule_test:
       - { alertname: HoldfastJobOverdue, eval_time: 5m, exp_alerts: [] }
       - { alertname: HoldfastJobOverdue, eval_time: 15m, exp_alerts: *late }
+  - name: the leader is short of CPU time, across a change of leader and of the top access token
+    interval: 1m
+    input_series:
+      - series: holdfast_member_problem{job="prod", instance="n1", problem="cpu-short"}
+        values: 0x3 1x7 0x18
+      - series: holdfast_member_problem{job="prod", instance="n2", problem="cpu-short"}
+        values: 0x11 1x5 0x12
+      - series: holdfast_leader_top_token_ratio{job="prod", instance="n1", token="web"}
+        values: _x4 0.87x7 stale
+      - series: holdfast_leader_top_token_ratio{job="test", instance="t1", token="ci"}
+        values: 1x30
+    alert_rule_test:
+      - { alertname: HoldfastLeaderShortOfCpu, eval_time: 5m, exp_alerts: [] }
+      - alertname: HoldfastLeaderShortOfCpu
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: { job: prod, severity: warning }
+            exp_annotations:
+              summary: "prod: the leader is short of CPU time. Access token web sends 87% of the requests. Give the nodes more CPU time, or reduce the load. Run `holdfast why`."
+              runbook: docs/operations/runbooks.md#holdfastleadershortofcpu
+      - { alertname: HoldfastMemberUnhealthy, eval_time: 10m, exp_alerts: [] }
+      - alertname: HoldfastLeaderShortOfCpu
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: { job: prod, severity: warning }
+            exp_annotations:
+              summary: "prod: the leader is short of CPU time. Give the nodes more CPU time, or reduce the load. Run `holdfast why`."
+              runbook: docs/operations/runbooks.md#holdfastleadershortofcpu
+      - { alertname: HoldfastLeaderShortOfCpu, eval_time: 20m, exp_alerts: [] }

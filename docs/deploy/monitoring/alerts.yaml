@@ -31,7 +31,7 @@ groups:
           summary: "{{ $labels.job }}: {{ $labels.member }} is unreachable. Fault tolerance is reduced. Run `holdfast why`."
           runbook: docs/operations/runbooks.md#holdfastmemberunreachable
       - alert: HoldfastMemberUnhealthy
-        expr: holdfast_member_problem == 1
+        expr: holdfast_member_problem{problem!="cpu-short"} == 1
         for: 2m
         labels: { severity: warning }
         annotations:
@@ -102,6 +102,18 @@ groups:
         annotations:
           summary: "{{ $labels.instance }}: the process stalls repeatedly. Check for CPU contention or low memory. Run `holdfast top`."
           runbook: docs/operations/runbooks.md#holdfastprocessstalls
+      - alert: HoldfastLeaderShortOfCpu
+        # The range bridges failed scrapes and a change of leader. The access token is not a label, which would restart the alert.
+        expr: max by (job) (max_over_time(holdfast_member_problem{problem="cpu-short"}[1m])) == 1
+        for: 3m
+        labels: { severity: warning }
+        annotations:
+          summary: >-
+            {{ $labels.job }}: the leader is short of CPU time.
+            {{- with printf "holdfast_leader_top_token_ratio{job=%q}" $labels.job | query }}
+            Access token {{ first . | label "token" }} sends {{ first . | value | humanizePercentage }} of the requests.
+            {{- end }} Give the nodes more CPU time, or reduce the load. Run `holdfast why`.
+          runbook: docs/operations/runbooks.md#holdfastleadershortofcpu
       - alert: HoldfastConnectionsFull
         expr: holdfast_client_connections > 0.9 * holdfast_client_connections_max
         for: 1m
