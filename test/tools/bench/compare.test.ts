@@ -78,7 +78,7 @@ describe("the benchmark's arguments", () => {
     ["cycles:size=1", "A setting must be"],
     ["cycles:rounds=0", "rounds must be"],
     ["failover:fault=slow", "fault must be"],
-    ["cycles:client=python", "does not support"],
+    ["cycles:client=cli", "does not support"],
     ["--beside consul", "A subject without"],
     ["--beside etcd --beside etcd", "named twice"],
   ])("are rejected: %s", (args, message) => {

@@ -42,6 +42,7 @@ async function measure({ plans, out, json }: BenchOptions): Promise<void> {
     ),
     comparisons,
   };
+  for (const description of new Set(Object.values(result.subjects))) console.error(description);
   const network = await createNetwork(hosts.own);
   const runner = new Runner(
     (settings) => new Testbed(network, settings),

@@ -1,7 +1,7 @@
 /** Turns the benchmark's arguments into a list of comparisons. Has no side effects. */
 import { parseArgs } from "node:util";
 import { choices, defaults, oneOf, parseSettings, type Settings } from "./settings.ts";
-import { cycles, handOffs } from "./workloads/cycles.ts";
+import { callers, cycles, handOffs } from "./workloads/cycles.ts";
 import { failover } from "./workloads/failover.ts";
 import { fleet } from "./workloads/fleet.ts";
 import { idle } from "./workloads/idle.ts";
@@ -35,6 +35,7 @@ export interface BenchOptions {
 const workloads = {
   cycles,
   "hand-offs": handOffs,
+  callers,
   failover,
   fleet,
   idle,
@@ -58,11 +59,13 @@ ${readmeWorkloads.join(" ")}
   --json            print the result as JSON
   --docs            only regenerate the manual's tables from test/tools/bench/results
 
-SETTINGS are key=value pairs with commas between them. TMPDIR selects the disk. These apply to every workload:
+SETTINGS are key=value pairs with commas between them. TMPDIR selects the disk, and PATH the version of etcd.
+These apply to every workload:
 
   build=DIR         another built checkout; clientBuild=DIR selects one for only the clients
   client=NAME       Holdfast's client: ${choices.client.join(", ")}
   address=KIND      the endpoints: ${choices.address.join(", ")}; the last two need haproxy
+  token             with tls, Holdfast's clients send an access token that has the role acquire
   rounds=N, nodes=N, connections=N (node.connections), history=off
 
 ${Object.entries(workloads)

@@ -18,6 +18,7 @@ const scalars = {
   clientBuild: "",
   nodes: 3,
   tls: false,
+  token: false,
   history: true,
   connections: 10_000,
   rounds: 3,

@@ -33,7 +33,8 @@ final class JavaLoad {
   }
 
   private void run() throws InterruptedException {
-    String[] endpoints = ((List<?>) spec.get("endpoints")).stream().map(each -> "http://" + each).toArray(String[]::new);
+    String scheme = (Boolean) spec.get("tls") ? "https://" : "http://";
+    String[] endpoints = ((List<?>) spec.get("endpoints")).stream().map(each -> scheme + each).toArray(String[]::new);
     List<Thread> threads = new ArrayList<>();
     for (int i = 0; i < (Long) spec.get("clients"); i++) {
       int index = (Boolean) spec.get("shared") ? 0 : i;

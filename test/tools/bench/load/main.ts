@@ -16,7 +16,8 @@ const emit = (event: LoadEvent): void => console.log(JSON.stringify(event));
 
 for await (const line of createInterface({ input: process.stdin })) {
   const spec = JSON.parse(line) as LoadSpec;
-  const endpoints = spec.endpoints.map((endpoint) => `http://${endpoint}`);
+  const scheme = spec.work === "cycles" && spec.tls ? "https" : "http";
+  const endpoints = spec.endpoints.map((endpoint) => `${scheme}://${endpoint}`);
   const connect = (): LockClient =>
     library?.createHoldfast({ endpoints, ttlMs: spec.ttlMs }) ?? connectToRedis(endpoints.join());
   const isShared = spec.work === "cycles" && spec.shared;

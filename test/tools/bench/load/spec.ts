@@ -5,16 +5,19 @@
 import type { Settings } from "../settings.ts";
 
 interface Target {
-  /** `host:port`, without TLS. Clients from an earlier spec keep their endpoints. */
+  /** `host:port`. Clients from an earlier spec keep their endpoints. */
   readonly endpoints: readonly string[];
   readonly clients: number;
   readonly ttlMs: number;
 }
 
-/** Its events are `start` and `end` around the window, and then `samples`. */
+/**
+ * Its events are `start` and `end` around the window, and then `samples`. With `tls`, the CA and any access token are
+ * in HOLDFAST_CA and HOLDFAST_TOKEN.
+ */
 export interface CyclesSpec
   extends Target,
-    Pick<Settings, "shared" | "contended" | "permits" | "rate" | "watchers"> {
+    Pick<Settings, "tls" | "shared" | "contended" | "permits" | "rate" | "watchers"> {
   readonly work: "cycles";
   readonly rampUpMs: number;
   readonly windowMs: number;

@@ -3,7 +3,7 @@ import { existsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Settings } from "../settings.ts";
 import { type CommandLine, run } from "../testbed/programs.ts";
-import { endpointOf, httpProbe } from "./probes.ts";
+import { endpointOf, httpProbe, probeTimeoutMs } from "./probes.ts";
 import type { Server, ServerStatus, System } from "./system.ts";
 
 const sessionId = "probe".padEnd(32, "-");
@@ -13,6 +13,7 @@ export const holdfast: System = {
   describe,
   configure,
   statusOf,
+  createToken,
   prepare: (leader) => httpProbe(leader, "/v1/sessions", { sessionId, ttlMs: 600_000 }),
   commit: (member) => httpProbe(member, `/v1/sessions/${sessionId}:keepalive`, {}),
 };
@@ -59,4 +60,10 @@ async function statusOf(member: Server): Promise<ServerStatus> {
     term: number;
   };
   return { isLeader: leader === member.id, term };
+}
+
+async function createToken(leader: Server): Promise<string> {
+  const grants = [{ role: "acquire", names: "*" }];
+  const body = await httpProbe(leader, "/v1/tokens/bench", { grants }, probeTimeoutMs, "PUT");
+  return (JSON.parse(body) as { token: string }).token;
 }

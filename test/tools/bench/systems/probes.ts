@@ -9,17 +9,18 @@ export function endpointOf({ host, port }: Server): string {
   return `${host}:${port}`;
 }
 
-/** Sends a POST request if there is JSON, and returns the response body. Rejects unless the status is 2xx. */
+/** Sends a GET request unless there is JSON, and returns the response body. Rejects unless the status is 2xx. */
 export async function httpProbe(
   member: Server,
   path: string,
   json?: object,
   timeoutMs = probeTimeoutMs,
+  method: "POST" | "PUT" = "POST",
 ): Promise<string> {
   const response = await fetch(`http://${endpointOf(member)}${path}`, {
     signal: timeoutSignal(timeoutMs),
     ...(json && {
-      method: "POST",
+      method,
       headers: { "content-type": "application/json" },
       body: JSON.stringify(json),
     }),

@@ -32,6 +32,8 @@ export interface System {
   configure(member: Server, members: readonly Server[], settings: Settings): CommandLine;
   /** Rejects if the member is not serving requests. */
   statusOf(member: Server): Promise<ServerStatus>;
+  /** Returns the secret of a new access token that may acquire any lock. */
+  createToken?(leader: Server): Promise<string>;
   /** Called once on the leader, before `commit`. */
   prepare?(leader: Server): Promise<unknown>;
   /** Rejects unless a quorum commits a write through this member. Has no library's back-off. */

@@ -48,7 +48,7 @@ function build(folder: Folder, client: BenchClient, checkout: string, output: st
     case "redis":
       return [process.execPath, script];
     case "python":
-      return ["env", `PYTHONPATH=${library}`, "python3", "-B", join(sources, "holders/holders.py")];
+      return ["env", `PYTHONPATH=${library}`, "python3", "-B", join(sources, folder, `${folder}.py`)];
     case "go": {
       // From 1.24 on, Go offers X25519MLKEM768. Otherwise a system's policy may select P-384, which costs more.
       const module = "example.com/holdfast";

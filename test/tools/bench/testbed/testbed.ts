@@ -26,7 +26,16 @@ import { isRunning, Servers } from "./servers.ts";
  */
 export const hosts = { clients: 3, clientsOfBalancer: 4, own: 5 } as const;
 
-const clusterSettings = ["system", "build", "nodes", "tls", "history", "connections", "address"] as const;
+const clusterSettings = [
+  "system",
+  "build",
+  "nodes",
+  "tls",
+  "token",
+  "history",
+  "connections",
+  "address",
+] as const;
 /** The longest renewal interval of any client with a 15 s session. */
 const renewalCycleMs = 5_000;
 const concurrentStarts = 8;
@@ -45,6 +54,7 @@ export class Testbed {
   readonly #children: ChildProcessWithoutNullStreams[] = [];
   readonly #loads = new Map<string, LoadProcess>();
   readonly #quotas: Quota[] = [];
+  #token: string | undefined;
 
   constructor(network: BenchNetwork, settings: Settings) {
     this.#network = network;
@@ -55,7 +65,7 @@ export class Testbed {
   }
 
   async start(): Promise<void> {
-    const { system, nodes, tls, build, address } = this.#settings;
+    const { system, nodes, tls, token, build, address } = this.#settings;
     const members: Server[] = [];
     for (let i = 0; i < (system === "Redis" ? 1 : nodes); i++) {
       const [port = 0, spare = 0, first = 0, second = 0] = await freePorts(4);
@@ -71,6 +81,7 @@ export class Testbed {
       writeClusterFile(present(members[0], "a member"), members, { security }),
     ]);
     await this.servers.start(members, this.#settings);
+    if (tls && token) this.#token = await this.system.createToken?.(this.member(await this.servers.leader()));
     this.addresses = members.map(({ host, port, tlsPort }) => `${host}:${tls ? tlsPort : port}`);
     if (address === "aliases") await this.#startHaproxy(this.addresses.map((each) => [each]));
     if (address !== "balancer") return;
@@ -168,6 +179,7 @@ export class Testbed {
       ...environment,
       HOLDFAST_ENDPOINTS: urls.join(),
       HOLDFAST_CA: join(this.#directory, "tls/ca.crt"),
+      HOLDFAST_TOKEN: this.#token,
     };
     const [program, ...args] = this.#network.onHost(host, command);
     const child = spawn(program, args, { env, detached: true });

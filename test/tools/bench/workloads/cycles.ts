@@ -1,4 +1,4 @@
-/** Clients that acquire and release in a closed loop. They connect to the leader, without TLS. */
+/** Clients that acquire and release in a closed loop. They connect to the leader. */
 import { startMeter } from "../processes.ts";
 import type { Settings } from "../settings.ts";
 import { percentile, sum } from "../stats.ts";
@@ -21,9 +21,15 @@ export const handOffs: Workload = {
   help: "All clients acquire and release one lock, or with permits=N one semaphore.",
 };
 
+export const callers: Workload = {
+  ...cycles,
+  defaults: "shared,tls,token,clients=256,seconds=2,rounds=10",
+  help: "Cycles as in an application server: that many callers share one instance of the library.",
+};
+
 function supports(settings: Settings): boolean {
   const client = clientOf(settings);
-  if (settings.tls || client === "python" || client === "cli") return false;
+  if (client === "cli" || (settings.tls && (client === "redis" || client === "ZooKeeper"))) return false;
   if (client === "typescript") return true;
   if (settings.rate > 0 || settings.watchers > 0) return false;
   if (client === "ZooKeeper") return !settings.shared;
@@ -31,7 +37,7 @@ function supports(settings: Settings): boolean {
 }
 
 async function measure(bed: Testbed, settings: Settings): Promise<Figures> {
-  const { clients, shared, contended, permits, rate, watchers } = settings;
+  const { clients, tls, shared, contended, permits, rate, watchers } = settings;
   const leader = await bed.servers.leader();
   const endpoints = settings.address === "balancer" ? bed.addresses : bed.addresses.slice(leader, leader + 1);
   const load = bed.load(settings);
@@ -43,6 +49,7 @@ async function measure(bed: Testbed, settings: Settings): Promise<Figures> {
     ttlMs: 600_000,
     endpoints,
     clients,
+    tls,
     shared,
     contended,
     permits,

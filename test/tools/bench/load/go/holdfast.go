@@ -10,11 +10,7 @@ import (
 )
 
 func connect(endpoints []string, ttl time.Duration) locker {
-	options := holdfast.Options{TTL: ttl}
-	for _, endpoint := range endpoints {
-		options.Endpoints = append(options.Endpoints, "http://"+endpoint)
-	}
-	client, err := holdfast.New(options)
+	client, err := holdfast.New(holdfast.Options{Endpoints: endpoints, TTL: ttl})
 	check(err)
 	return func(ctx context.Context, name string) (operation, error) {
 		lock, err := client.Lock(ctx, name)

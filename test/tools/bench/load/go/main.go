@@ -18,7 +18,18 @@ type spec struct {
 	Work                                                   string
 	Endpoints                                              []string
 	Clients, TTLMs, RampUpMs, WindowMs, AttemptMs, PauseMs int
-	Shared, Contended                                      bool
+	TLS, Shared, Contended                                 bool
+}
+
+func (s spec) urls() (urls []string) {
+	scheme := "http://"
+	if s.TLS {
+		scheme = "https://"
+	}
+	for _, endpoint := range s.Endpoints {
+		urls = append(urls, scheme+endpoint)
+	}
+	return urls
 }
 
 type event map[string]any
@@ -34,7 +45,7 @@ func main() {
 		var s spec
 		check(json.Unmarshal(input.Bytes(), &s))
 		for len(clients) == 0 || (len(clients) < s.Clients && !s.Shared) {
-			clients = append(clients, connect(s.Endpoints, millis(s.TTLMs)))
+			clients = append(clients, connect(s.urls(), millis(s.TTLMs)))
 		}
 		switch {
 		case s.Work == "failover":
