@@ -1,11 +1,13 @@
 /** Turns the benchmark's arguments into a list of comparisons. Has no side effects. */
 import { parseArgs } from "node:util";
 import { choices, defaults, oneOf, parseSettings, type Settings } from "./settings.ts";
+import { burst } from "./workloads/burst.ts";
 import { callers, cycles, handOffs } from "./workloads/cycles.ts";
 import { failover } from "./workloads/failover.ts";
 import { fleet } from "./workloads/fleet.ts";
 import { idle } from "./workloads/idle.ts";
 import { outage } from "./workloads/outage.ts";
+import { overload } from "./workloads/overload.ts";
 import { shortRun } from "./workloads/short-run.ts";
 import { churn, largeState } from "./workloads/state.ts";
 import { survival } from "./workloads/survival.ts";
@@ -42,6 +44,8 @@ const workloads = {
   "short-run": shortRun,
   survival,
   outage,
+  overload,
+  burst,
   "large-state": largeState,
   churn,
 };

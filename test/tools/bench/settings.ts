@@ -7,12 +7,13 @@ export const choices = {
   client: ["typescript", "go", "java", "python", "cli", "redis"],
   address: ["advertised", "aliases", "balancer"],
   victims: ["leader", "followers", "all", "clients"],
-  fault: ["kill", "stop", "drop"],
+  fault: ["kill", "stop", "drop", "reset", "none"],
+  traffic: ["long-lived", "short-lived", "http", "hot"],
 } as const;
 
 type Chosen = { readonly [Key in keyof typeof choices]: (typeof choices)[Key][number] };
 
-/** Zero turns `rate`, `watchers`, `permits` and `millicores` off. */
+/** Zero turns `rate`, `watchers`, `permits`, `millicores`, `capacity` and `deadline` off. */
 const scalars = {
   build: root,
   clientBuild: "",
@@ -33,6 +34,10 @@ const scalars = {
   failovers: 1,
   settle: 15,
   locks: 1_000_000,
+  load: 1,
+  capacity: 0,
+  deadline: 10,
+  calls: 10_000,
 };
 
 export type Settings = Chosen & Readonly<typeof scalars>;
@@ -44,9 +49,11 @@ export const defaults: Settings = {
   address: "advertised",
   victims: "leader",
   fault: "kill",
+  traffic: "long-lived",
 };
 
-const positive = ["nodes", "connections", "rounds", "seconds", "clients", "failovers", "locks"];
+const positive = ["nodes", "connections", "rounds", "seconds", "clients", "failovers", "locks", "calls"];
+const fractional = ["seconds", "load"];
 
 /** A key without a value means `key=on`. Throws if a key or value is invalid. */
 export function parseSettings(text: string): Partial<Settings> {
@@ -63,7 +70,7 @@ function parseValue(key: keyof Settings, text: string): string | number | boolea
   if (typeof defaults[key] === "boolean") return oneOf(key, text, ["on", "off"]) === "on";
   if (typeof defaults[key] === "string") return resolve(text);
   const [min, max] = [positive.includes(key) ? 1 : 0, key === "nodes" ? 3 : 10_000_000];
-  const isNumber = (key === "seconds" ? /^\d+(\.\d+)?$/ : /^\d+$/).test(text);
+  const isNumber = (fractional.includes(key) ? /^\d+(\.\d+)?$/ : /^\d+$/).test(text);
   if (isNumber && Number(text) >= min && Number(text) <= max) return Number(text);
   throw new Error(`${key} must be a number from ${min} to ${max}, not "${text}".`);
 }

@@ -2,7 +2,7 @@
 import { join } from "node:path";
 import type { Settings } from "../settings.ts";
 import { type CommandLine, run } from "../testbed/programs.ts";
-import { endpointOf, httpProbe } from "./probes.ts";
+import { endpointOf, httpProbe, scanTimeoutMs } from "./probes.ts";
 import { type Server, type ServerStatus, type System, tlsFile } from "./system.ts";
 
 /** Debian installs Go libraries as source, so the build needs no download. */
@@ -19,6 +19,7 @@ export const etcd: System = {
     `etcd ${/Version: (\S+)/.exec(run(["etcd", "--version"]))?.[1]}: default settings; Go client with \`concurrency.Mutex\``,
   configure,
   statusOf,
+  countClaims,
   commit: (member) => httpProbe(member, "/v3/kv/put", { key: btoa("probe") }),
 };
 
@@ -51,4 +52,11 @@ async function statusOf(member: Server): Promise<ServerStatus> {
   const body = await httpProbe(member, "/v3/maintenance/status", {});
   const { leader, header, raftTerm } = JSON.parse(body) as Status;
   return { isLeader: leader === header.member_id, term: Number(raftTerm) };
+}
+
+/** A mutex has one key for each holder or waiter. */
+async function countClaims(leader: Server, prefix: string): Promise<number> {
+  const range = { key: btoa(prefix), range_end: btoa(`${prefix}\xff`), count_only: true };
+  const body = await httpProbe(leader, "/v3/kv/range", range, scanTimeoutMs);
+  return Number((JSON.parse(body) as { count?: string }).count ?? 0);
 }

@@ -3,7 +3,7 @@ import { existsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Settings } from "../settings.ts";
 import { type CommandLine, run } from "../testbed/programs.ts";
-import { endpointOf, httpProbe, probeTimeoutMs } from "./probes.ts";
+import { endpointOf, httpProbe, probeTimeoutMs, scanTimeoutMs } from "./probes.ts";
 import type { Server, ServerStatus, System } from "./system.ts";
 
 const sessionId = "probe".padEnd(32, "-");
@@ -14,6 +14,7 @@ export const holdfast: System = {
   configure,
   statusOf,
   createToken,
+  countClaims,
   prepare: (leader) => httpProbe(leader, "/v1/sessions", { sessionId, ttlMs: 600_000 }),
   commit: (member) => httpProbe(member, `/v1/sessions/${sessionId}:keepalive`, {}),
 };
@@ -66,4 +67,21 @@ async function createToken(leader: Server): Promise<string> {
   const grants = [{ role: "acquire", names: "*" }];
   const body = await httpProbe(leader, "/v1/tokens/bench", { grants }, probeTimeoutMs, "PUT");
   return (JSON.parse(body) as { token: string }).token;
+}
+
+interface LockPage {
+  readonly items: readonly { readonly holders: readonly unknown[]; readonly queueLength: number }[];
+  readonly cursor?: string;
+}
+
+async function countClaims(leader: Server, prefix: string): Promise<number> {
+  const query = new URLSearchParams({ prefix, limit: "1000" });
+  for (let count = 0; ; ) {
+    const page = JSON.parse(
+      await httpProbe(leader, `/v1/locks?${query}`, undefined, scanTimeoutMs),
+    ) as LockPage;
+    for (const { holders, queueLength } of page.items) count += holders.length + queueLength;
+    if (page.cursor === undefined) return count;
+    query.set("cursor", page.cursor);
+  }
 }

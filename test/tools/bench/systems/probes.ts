@@ -4,6 +4,8 @@ import { timeoutSignal } from "../../../support/cluster.ts";
 import type { Server } from "./system.ts";
 
 export const probeTimeoutMs = 2_000;
+/** For a request that reads many keys. */
+export const scanTimeoutMs = 30_000;
 
 export function endpointOf({ host, port }: Server): string {
   return `${host}:${port}`;

@@ -34,6 +34,8 @@ export interface System {
   statusOf(member: Server): Promise<ServerStatus>;
   /** Returns the secret of a new access token that may acquire any lock. */
   createToken?(leader: Server): Promise<string>;
+  /** Counts the holds and waits on the locks whose names have this prefix. */
+  countClaims?(leader: Server, prefix: string): Promise<number>;
   /** Called once on the leader, before `commit`. */
   prepare?(leader: Server): Promise<unknown>;
   /** Rejects unless a quorum commits a write through this member. Has no library's back-off. */

@@ -1,4 +1,4 @@
-/** Builds the programs in load/ and holders/ against the libraries of a checkout, once per run. */
+/** Builds the programs in load/, traffic/ and holders/ against the libraries of a checkout, once per run. */
 import { createHash } from "node:crypto";
 import { copyFileSync, mkdirSync, writeFileSync } from "node:fs";
 import { basename, delimiter, join } from "node:path";
@@ -11,10 +11,11 @@ import { goEnvironment } from "../systems/etcd.ts";
 import { clientJars } from "../systems/zookeeper.ts";
 import { type CommandLine, java, run } from "./programs.ts";
 
-export type BenchClient = Settings["client"] | "etcd" | "ZooKeeper";
-type Folder = "load" | "holders";
+export type BenchClient = Settings["client"] | "etcd" | "ZooKeeper" | "http";
+type Folder = "load" | "traffic" | "holders";
 
 const sources = join(root, "test/tools/bench");
+const javaClasses = { load: "JavaLoad", traffic: "JavaTraffic", holders: "Holders" };
 const built = new Map<string, CommandLine>();
 
 export function clientOf({ system, client }: Settings): BenchClient {
@@ -33,9 +34,9 @@ export function buildClient(folder: Folder, client: BenchClient, settings: Setti
 }
 
 function build(folder: Folder, client: BenchClient, checkout: string, output: string): CommandLine {
-  const isLoad = folder === "load";
+  const isHolders = folder === "holders";
   const library = join(checkout, "src/clients", client);
-  const script = fileURLToPath(new URL(`../${folder}/${isLoad ? "main" : client}.js`, import.meta.url));
+  const script = fileURLToPath(new URL(`../${folder}/${isHolders ? client : "main"}.js`, import.meta.url));
   switch (client) {
     case "typescript": {
       // Only NODE_OPTIONS also reaches the renewal thread, which opens most of the connections.
@@ -57,24 +58,29 @@ function build(folder: Folder, client: BenchClient, checkout: string, output: st
         `module clients\ngo 1.24\nrequire ${module} v0.0.0\nreplace ${module} => "${library}"\n`,
       );
       return buildGo(
-        isLoad ? ["load/go/main.go", "load/go/holdfast.go"] : ["holders/go/main.go"],
+        isHolders ? ["holders/go/main.go"] : [`${folder}/go/main.go`, `${folder}/go/holdfast.go`],
         output,
         process.env,
       );
     }
+    case "http": {
+      writeFileSync(join(output, "go.mod"), "module clients\ngo 1.24\n");
+      const files = ["main", "http", "pool", "dialects"].map((name) => `traffic/go/${name}.go`);
+      return buildGo(files, output, process.env);
+    }
     case "etcd":
       return buildGo(
-        isLoad ? ["load/go/main.go", "load/go/etcd.go"] : ["holders/etcd/main.go"],
+        isHolders ? ["holders/etcd/main.go"] : [`${folder}/go/main.go`, `${folder}/go/etcd.go`],
         output,
         goEnvironment,
       );
     case "java": {
       const jsonLines = join(root, "test/interop/java/com/example/holdfast/JsonLines.java");
       const files = [jsonLines, ...javaSourcesIn(join(library, "src/main/java/com"))];
-      return buildJava(isLoad ? "load/JavaLoad" : "holders/Holders", output, files, []);
+      return buildJava(`${folder}/${javaClasses[folder]}`, output, files, []);
     }
     case "ZooKeeper":
-      return buildJava(isLoad ? "load/ZooKeeperLoad" : "holders/CuratorHolders", output, [], clientJars);
+      return buildJava(isHolders ? "holders/CuratorHolders" : "load/ZooKeeperLoad", output, [], clientJars);
   }
 }
 

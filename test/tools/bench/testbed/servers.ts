@@ -12,7 +12,7 @@ import type { Server, System } from "../systems/system.ts";
 import type { BenchNetwork } from "./network.ts";
 import { type CommandLine, environment } from "./programs.ts";
 
-type Fault = Settings["fault"];
+type Fault = Exclude<Settings["fault"], "reset" | "none">;
 
 const healthyWithinMs = 120_000;
 

@@ -19,10 +19,11 @@ import type { BenchNetwork } from "./network.ts";
 import { type CommandLine, environment, run } from "./programs.ts";
 import { Quota } from "./quota.ts";
 import { isRunning, Servers } from "./servers.ts";
+import { Traffic } from "./traffic.ts";
 
 /**
  * Hosts 0 to 2 run the nodes. The clients have their own, so that their packets can be dropped and their
- * connections counted. `own` runs the benchmark, its probe and HAProxy.
+ * connections counted. `own` runs the benchmark, its probe, the traffic process and HAProxy.
  */
 export const hosts = { clients: 3, clientsOfBalancer: 4, own: 5 } as const;
 
@@ -120,6 +121,20 @@ export class Testbed {
     return this.#startClients(clientOf({ ...this.#settings, client: "typescript" }), hosts.own);
   }
 
+  /** Runs on another host than the holders, so that a fault of theirs does not affect it. */
+  async startTraffic(): Promise<Traffic> {
+    const { traffic: kind, deadline, system } = this.#settings;
+    const program = buildClient(
+      "traffic",
+      kind === "http" ? "http" : clientOf(this.#settings),
+      this.#settings,
+    );
+    const args = [kind, String(1_000 * deadline), system];
+    const traffic = new Traffic(this.spawn([...program, ...args], hosts.own));
+    await until(() => traffic.latest().atMs > 0);
+    return traffic;
+  }
+
   /** Resolves once all hold their lock. Their starts are spread over at least one renewal cycle. */
   async startHolders(count: number, client = clientOf(this.#settings)): Promise<Holders> {
     const holders = await this.#startClients(client, this.#clientsHost);
@@ -141,6 +156,8 @@ export class Testbed {
   /** Injects the fault of the settings, and returns the function that ends it. */
   inject(leader: number): () => void {
     const { fault, victims } = this.#settings;
+    if (fault === "reset") this.#resetConnections();
+    if (fault === "reset" || fault === "none") return () => {};
     const all = [...this.servers.members.keys()];
     const followers = all.filter((index) => index !== leader);
     const indexes = { leader: [leader], followers, all, clients: [this.#clientsHost] }[victims];
@@ -151,11 +168,12 @@ export class Testbed {
   }
 
   /** The quota applies once a node listens, so that it limits the handshakes but not the runtime's startup. */
-  async throttle(): Promise<void> {
+  async throttle(weight = 1): Promise<void> {
     if (this.#settings.millicores === 0) return;
     const apply = async (pid: number, index: number): Promise<void> => {
       const quota = (this.#quotas[index] ??= new Quota());
       await until(() => isListening(this.member(index)), 60_000);
+      quota.setWeight(weight);
       quota.apply(pid, this.#settings.millicores);
     };
     await Promise.all(this.servers.pids.map(apply));
@@ -185,6 +203,15 @@ export class Testbed {
     const child = spawn(program, args, { env, detached: true });
     this.#children.push(child);
     return child;
+  }
+
+  /** Aborts every connection of the clients' host, which sends a reset to the nodes. */
+  #resetConnections(): void {
+    const command = ["ss", "--kill", "--no-header", "--numeric", "--tcp", "state", "established"] as const;
+    if (this.#network.runIsolated(this.#clientsHost, command) === "")
+      throw new Error(
+        "no connection was reset: fault=reset needs root, and a kernel with CONFIG_INET_DIAG_DESTROY",
+      );
   }
 
   async #startClients(client: BenchClient, host: number): Promise<Holders> {

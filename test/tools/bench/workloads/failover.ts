@@ -4,7 +4,7 @@ import type { Settings } from "../settings.ts";
 import { clientOf } from "../testbed/build-clients.ts";
 import type { Testbed } from "../testbed/testbed.ts";
 import { gapsOf, hasRecovered } from "./gaps.ts";
-import type { Figures, Workload } from "./workload.ts";
+import { type Figures, hasHostFault, type Workload } from "./workload.ts";
 
 export const failover: Workload = {
   kind: "destructive",
@@ -12,6 +12,7 @@ export const failover: Workload = {
   help: "After that many seconds of cycles, the leader is killed, hangs (fault=stop) or is cut off (fault=drop).",
   supports: (settings) =>
     !settings.tls &&
+    hasHostFault(settings) &&
     settings.victims === "leader" &&
     ["typescript", "go", "etcd", "ZooKeeper"].includes(clientOf(settings)),
   measure,

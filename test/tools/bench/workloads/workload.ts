@@ -24,5 +24,10 @@ export interface Workload {
 
 /** True if the subject has a program in holders/, and the fault is one that its victims can have. */
 export function canHold(settings: Settings): boolean {
-  return clientOf(settings) !== "redis" && (settings.victims !== "clients" || settings.fault === "drop");
+  return clientOf(settings) !== "redis" && hasHostFault(settings);
+}
+
+/** True if the fault is one that makes its victims unavailable, and they can have it. */
+export function hasHostFault({ fault, victims }: Settings): boolean {
+  return fault === "drop" || (victims !== "clients" && (fault === "kill" || fault === "stop"));
 }
