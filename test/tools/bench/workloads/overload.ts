@@ -23,8 +23,6 @@ A fault strikes after 40% of the load, for 6 s: fault=kill (the leader), fault=s
 
 const faultMs = 6_000;
 const recoveryMsMax = 60_000;
-/** Each short-lived client of Java or Python has its own threads, which must not exhaust the host. */
-const threadedClientsMax = 1_000;
 
 async function measure(bed: Testbed, settings: Settings): Promise<Figures> {
   const { holders, traffic } = await prepareStress(bed, settings);
@@ -46,10 +44,12 @@ async function measure(bed: Testbed, settings: Settings): Promise<Figures> {
   ]);
   await until(() => observer.ended() >= sent || Date.now() > toMs + recoveryMsMax);
   const aftermath = await observer.finish(sent, settings.settle);
+  const starts = traffic.reports.map(({ atMs, started }) => ({ atMs, completed: started }));
   const rates = windowRatesOf(traffic.reports, fromMs, toMs);
   return {
     "capacity (per second)": capacity,
-    "offered per second": sent / settings.seconds,
+    "offered per second": rate,
+    "started per second": rateOf(starts, fromMs, toMs),
     "completed per second": rateOf(traffic.reports, fromMs, toMs),
     "in the best 5 s": Math.max(...rates),
     "in the last 5 s": Number(rates.at(-1)),
@@ -75,8 +75,7 @@ async function offer(
   settings: Settings,
   rate: number,
 ): Promise<number> {
-  const isThreaded = settings.traffic === "short-lived" && ["java", "python"].includes(clientOf(settings));
-  const pendingMax = isThreaded ? threadedClientsMax : Number.POSITIVE_INFINITY;
+  const pendingMax = pendingMaxOf(settings);
   const begunMs = performance.now();
   let [seconds, due, sent] = [0, 0, 0];
   while (seconds < settings.seconds) {
@@ -89,6 +88,13 @@ async function offer(
     sent += count;
   }
   return sent;
+}
+
+/** Arrivals are skipped beyond this, if each pending call has its own connection or threads and could exhaust the host. */
+function pendingMaxOf(settings: Settings): number {
+  if (settings.traffic === "http") return 10_000;
+  if (settings.traffic !== "short-lived") return Number.POSITIVE_INFINITY;
+  return ["java", "python"].includes(clientOf(settings)) ? 1_000 : 10_000;
 }
 
 /** Returns when a new call completed, or else `untilMs`. Attempts overlap, because one may wait for its whole deadline. */
