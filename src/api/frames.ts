@@ -26,3 +26,9 @@ export const clusterHeader = "holdfast-cluster";
 
 /** Marks a lookup that precedes a revoke or a kill, so that it is admitted like one (`admission.ts`). */
 export const urgentHeader = "holdfast-urgent";
+
+/**
+ * Offered in ALPN beside `http/1.1` by a connection that is opened for a keepalive. A node never selects it, but starts
+ * that handshake ahead of those of new clients.
+ */
+export const renewalProtocol = "holdfast-renewal";

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"slices"
 	"strings"
 	"time"
 )
@@ -51,8 +52,9 @@ type acquisition struct {
 	*claimSpec
 	client     *Client
 	wait       time.Duration
-	isDetached bool   // The call does not use the owner in its context.
-	blocked    *Error // Set once the call has waited.
+	isDetached bool      // The call does not use the owner in its context.
+	blocked    *Error    // Set once the call has waited.
+	queuedAt   time.Time // When it first entered the call queue.
 }
 
 func (c *Client) acquire(ctx context.Context, resources []Resource, wait time.Duration, options []LockOption) (*Lock, error) {
@@ -102,7 +104,11 @@ func (a *acquisition) run(ctx context.Context) (*Lock, error) {
 		if err != nil {
 			return nil, err
 		}
-		l, last, err := a.attempt(ctx, s)
+		p, err := a.takePlace(ctx)
+		if err != nil {
+			return nil, err
+		}
+		l, last, err := a.attempt(ctx, s, p)
 		if err == nil {
 			return l, nil
 		}
@@ -113,6 +119,19 @@ func (a *acquisition) run(ctx context.Context) (*Lock, error) {
 			return nil, err
 		}
 	}
+}
+
+// takePlace returns nil for a call that is nested in a hold, which must not wait behind acquires that may need that hold's release.
+func (a *acquisition) takePlace(ctx context.Context) (*place, error) {
+	held, _ := ctx.Value(heldKey{}).([]*Lock)
+	if slices.ContainsFunc(held, func(l *Lock) bool { return l.term == nil && l.ctx.Err() == nil }) {
+		return nil, nil
+	}
+	isRetry := !a.queuedAt.IsZero()
+	if !isRetry {
+		a.queuedAt = time.Now()
+	}
+	return a.client.nodes.takePlace(ctx, a.queuedAt, isRetry)
 }
 
 // failure returns the error for the caller. It names the holder if the caller gave up while waiting.
@@ -157,21 +176,26 @@ func (a *acquisition) withdraw(l *Lock) {
 }
 
 // attempt sends one claim. If it returns an error, the claim has ended or is being withdrawn, so it cannot become a ghost grant.
-func (a *acquisition) attempt(ctx context.Context, s *session) (*Lock, response, error) {
+func (a *acquisition) attempt(ctx context.Context, s *session, p *place) (*Lock, response, error) {
 	l := s.register(ctx, a)
 	ctx, stop := joined(ctx, l.ctx)
 	defer stop()
 	body := maps.Clone(a.fields)
 	body["claimId"], body["waitMs"], body["pollMs"] = l.claim, a.wait.Milliseconds(), 0
+	r := request{method: "POST", path: "/v1/claims", session: s.id, body: body, newFields: a.newFields, place: p}
 	if a.client.isNamed() {
 		a.addNamedFields(body)
 	} else {
+		r.operation = "acquire"
 		body["owner"], body["onDisconnect"] = l.owner.id, "keep"
 	}
 	s.addAcks(body)
 	sent := a.client.clock.now()
-	last, err := s.request(ctx, request{method: "POST", path: "/v1/claims", session: s.id, body: body, newFields: a.newFields})
-	isRejected := last.Code != "" && hasCode(err, last.Code) && last.Code != "internal" && !last.isRetried
+	last, err := s.request(ctx, r)
+	if p.end(ctx, last); last.isUnapplied {
+		s.restoreAcks(body)
+	}
+	isRejected := last.isUnapplied || last.Code != "" && hasCode(err, last.Code) && last.Code != "internal" && !last.isRetried
 	if err == nil && last.State == "waiting" {
 		a.reportWait(ctx, last.claimView)
 		last, err = l.awaitDecision(ctx, last.Revision)

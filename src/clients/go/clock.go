@@ -76,10 +76,12 @@ func sleepUnless(ctx context.Context, pause time.Duration, wake <-chan struct{})
 }
 
 // offer sends on a channel with a buffer of one, unless a value is already pending.
-func offer[T any](channel chan<- T, value T) {
+func offer[T any](channel chan<- T, value T) (isSent bool) {
 	select {
 	case channel <- value:
+		return true
 	default:
+		return false
 	}
 }
 

@@ -79,7 +79,7 @@ func TestAloneWaitersShareConnections(t *testing.T) {
 	}
 	mutex.Lock()
 	defer mutex.Unlock()
-	if len(connections) > callsMax+4 {
+	if len(connections) > 2*callsMax { // Single requests, and fewer batches and polls.
 		t.Errorf("%d connections", len(connections))
 	}
 }

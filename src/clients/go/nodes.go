@@ -18,10 +18,11 @@ type nodes struct {
 	lastFailure atomic.Pointer[error] // Of any attempt, for a call that gives up while the session is opening.
 
 	transport
-	hasNewNode          atomic.Bool // A node has sent Holdfast-Cluster, and so is not older than 0.5.0.
-	timeout             time.Duration
-	hasTimeout          bool          // The caller set Options.Timeout, perhaps because the nodes start together with the application.
-	slots, releaseSlots chan struct{} // One element per short request in flight. Releases must not queue behind acquires.
+	hasNewNode atomic.Bool // A node has sent Holdfast-Cluster, and so is not older than 0.5.0.
+	timeout    time.Duration
+	hasTimeout bool // The caller set Options.Timeout, perhaps because the nodes start together with the application.
+	places     places
+	slots      map[lane]chan struct{}
 
 	mutex              sync.Mutex
 	given              []string
@@ -45,7 +46,7 @@ type nodes struct {
 func newNodes(options Options) (*nodes, error) {
 	n := &nodes{
 		timeout: options.Timeout, hasTimeout: options.Timeout != 0,
-		slots: make(chan struct{}, callsMax), releaseSlots: make(chan struct{}, callsMax),
+		slots:   newSlots(),
 		cluster: newIdentity(""), firstIDs: map[string]string{},
 	}
 	n.background, n.stopBackground = context.WithCancel(context.Background())

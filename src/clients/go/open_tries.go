@@ -11,6 +11,7 @@ import (
 type openTries struct {
 	earlier int           // In flight. The mutex of nodes guards it.
 	winner  chan endedTry // Receives the first final response to an earlier try.
+	pending chan endedTry // Set if the caller has given up on the latest try. Receives its result.
 }
 
 type endedTry struct {
@@ -20,19 +21,22 @@ type endedTry struct {
 }
 
 // exchangeOrLeave is like exchangeWatched, but also returns errAbandoned if the try is left open. It may return an earlier try's response.
+// The try also outlasts ctx, because canceling it would close its connection.
 func (n *nodes) exchangeOrLeave(ctx context.Context, s *retries, timeout time.Duration) (response, error) {
 	if s.winner == nil {
 		s.winner = make(chan endedTry, 1)
 	}
 	own, cancel := context.WithCancelCause(context.WithoutCancel(ctx))
-	defer context.AfterFunc(ctx, func() { cancel(ctx.Err()) })()
 	t, ended := s.try, make(chan endedTry, 1)
+	detach := func() {
+		stop := context.AfterFunc(t.background, func() { cancel(nil) })
+		context.AfterFunc(own, func() { stop() })
+	}
 	leave := func() {
 		s.earlier++
 		t.isLeft = true
 		t.unlist()
-		stop := context.AfterFunc(n.background, func() { cancel(nil) })
-		context.AfterFunc(own, func() { stop() })
+		detach()
 		ended <- endedTry{t, response{}, errAbandoned}
 	}
 	t.leave = func() bool {
@@ -56,6 +60,12 @@ func (n *nodes) exchangeOrLeave(ctx context.Context, s *retries, timeout time.Du
 	select {
 	case latest := <-ended:
 		return latest.result, latest.err
+	case <-ctx.Done():
+		if detach(); ctx.Err() == context.DeadlineExceeded && time.Since(t.sent) > slowAfter {
+			n.connections.closeIdle(t.address.url, t.sent) // They may be dead too.
+		}
+		s.pending = ended
+		return response{}, ctx.Err()
 	case winner := <-s.winner:
 		n.mutex.Lock()
 		defer n.mutex.Unlock()

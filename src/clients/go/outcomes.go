@@ -76,6 +76,9 @@ func (run *workRun) reporting(work Work) Work {
 
 func (l *Lock) releaseRequest(timeout time.Duration) request {
 	r := request{method: "DELETE", path: "/v1/claims/" + l.claim, session: l.session.id, timeout: timeout}
+	if !l.session.client.isNamed() {
+		r.operation, r.claim = "release", l.claim
+	}
 	if outcome := l.outcome.Load(); outcome != nil {
 		r.newFields = *outcome
 	}

@@ -12,8 +12,10 @@ func TestAloneReleasesWhileAcquiresUseEverySlot(t *testing.T) {
 	t.Parallel()
 	client := newClient(t, Options{Timeout: 5 * time.Second})
 	lock := mustLock(t, client, t.Name())
-	for i := 0; i < callsMax; i++ {
-		client.nodes.slots <- struct{}{}
+	for lane, slots := range client.nodes.slots {
+		for lane.priority != reserved && len(slots) < cap(slots) {
+			slots <- struct{}{}
+		}
 	}
 	if err := lock.Unlock(); err != nil {
 		t.Error(err)

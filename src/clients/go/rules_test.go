@@ -98,7 +98,8 @@ var rules = map[string]rule{
 		return object{"timeoutMs": defaultTimeout.Milliseconds(), "redirectsMax": redirectsMax}
 	}),
 
-	"addresses/table": ruleOf(runTable),
+	"addresses/table":  ruleOf(runTable),
+	"call-queue/queue": ruleOf(runQueue),
 
 	"resends/request": ruleOf(func(given struct {
 		Method, Path string
@@ -391,4 +392,43 @@ func (g givenWork) outcome(run workRun) (outcome, cause string) {
 	}
 	err := map[string]error{"threw": errors.New("failed"), "not-recorded": ErrNotRecorded}[g.Work]
 	return outcomeOf(run, loss, err, g.IsAskedToStop)
+}
+
+type queueStep struct {
+	Do, ID           string
+	AtMs, DeadlineMs int64
+	Times            int
+	IsRetry          bool
+}
+
+func runQueue(given struct{ Steps []queueStep }) object {
+	var q callQueue
+	calls, ids, chosen := map[string]*queuedCall{}, map[*queuedCall]any{}, []any{}
+	for _, step := range given.Steps {
+		now := time.UnixMilli(step.AtMs)
+		for i := 0; i < max(1, step.Times); i++ {
+			switch step.Do {
+			case "add":
+				c := &queuedCall{since: now}
+				if calls[step.ID], ids[c] = c, step.ID; step.DeadlineMs > 0 {
+					c.deadline = time.UnixMilli(step.DeadlineMs)
+				}
+				q.add(c, step.IsRetry)
+			case "next":
+				chosen = append(chosen, ids[q.next(now)])
+			case "fill":
+				q.add(&queuedCall{since: now}, false)
+				q.next(now)
+			case "free":
+				q.free()
+			case "response":
+				q.recordResponse()
+			case "overload":
+				q.recordOverload()
+			case "give-up":
+				q.recordGiveUp(calls[step.ID], now)
+			}
+		}
+	}
+	return object{"chosen": chosen, "places": q.places()}
 }

@@ -139,6 +139,14 @@ func (s *session) addAcks(body map[string]any) {
 	}
 }
 
+// restoreAcks takes back those of a request that no node has applied.
+func (s *session) restoreAcks(body map[string]any) {
+	acks, _ := body["acks"].([]int64)
+	s.mutex.Lock()
+	defer s.mutex.Unlock()
+	s.acks = append(s.acks, acks...)
+}
+
 // forget records that no work runs under the claim, so that its end may be acknowledged.
 func (s *session) forget(l *Lock) {
 	s.mutex.Lock()

@@ -29,12 +29,13 @@ type activity struct {
 // The mutex of nodes guards a try's last seven fields.
 type try struct {
 	request
-	address *address
-	sent    time.Time
-	done    chan struct{}
-	abandon context.CancelCauseFunc // Set if the failover watch covers it.
-	leave   func() bool             // Set if its request may be resent. Returns false if that has too many tries in flight.
-	route   route
+	address    *address
+	sent       time.Time
+	done       chan struct{}
+	abandon    context.CancelCauseFunc // Set if the failover watch covers it.
+	leave      func() bool             // Set if its request may be resent. Returns false if that has too many tries in flight.
+	route      route
+	background context.Context // Ends the try once its request no longer waits for it.
 
 	isEager bool   // It is a call's short try in a cluster that was quiet, and so overdue after resendAfter.
 	node    string // The one that it probably reaches.
@@ -51,6 +52,7 @@ type try struct {
 // newTry requires the mutex.
 func (n *nodes) newTry(a *address, r request) *try {
 	t := &try{request: r, address: a, sent: time.Now(), done: make(chan struct{}), term: n.table.term, leader: n.table.leader}
+	t.background = n.background
 	t.isEager, t.node = n.table.wasQuiet && r.held == 0 && !r.isBackground(), a.node
 	limit := overdueMax
 	if t.isEager {
@@ -86,9 +88,12 @@ func (n *nodes) exchange(ctx context.Context, t *try, timeout time.Duration) (re
 		n.mutex.Unlock()
 
 		result, err = n.sendAuthenticated(t.request, func(token string) (response, error) {
+			if t.operation != "" {
+				return n.sendBatchable(ctx, d, t.request, token, timeout-time.Since(t.sent))
+			}
 			return n.send(ctx, d, t.request, token, timeout-time.Since(t.sent))
 		})
-		if err != nil && ctx.Err() != nil {
+		if err != nil && ctx.Err() != nil || err == errUnbatched {
 			return response{}, err
 		}
 		result, err = n.record(t, hasPrefix(d.base), result, err)
@@ -189,7 +194,7 @@ func (n *nodes) recordSilence(t *try, why error) {
 }
 
 func (n *nodes) recordResponse(t *try, result response) {
-	a, isView := t.address, len(result.Members) > 0
+	a, isView, wasOpen := t.address, len(result.Members) > 0, t.address.isOpen()
 	a.isTrusted, a.node, a.failure = true, result.node, nil
 	if n.cluster.id == "" {
 		n.cluster.id = result.cluster
@@ -231,5 +236,7 @@ func (n *nodes) recordResponse(t *try, result response) {
 	default:
 		n.table.recordSuccess(a, result.term, result.node)
 	}
-	n.checkSlowTries()
+	if a.isOpen() != wasOpen || isView {
+		n.checkSlowTries()
+	}
 }

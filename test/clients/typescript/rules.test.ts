@@ -2,6 +2,7 @@
 import { readdirSync, readFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import { describe, expect, it } from "vitest";
+import { CallQueue, type QueuedCall } from "../../../src/clients/typescript/acquire/call-queue.ts";
 import { holdPolicyOf } from "../../../src/clients/typescript/acquire/hold-policy.ts";
 import { deliveryOf, hasTermFailed, outcomeOf } from "../../../src/clients/typescript/acquire/outcome.ts";
 import { createClaims } from "../../../src/clients/typescript/protocol/claims.ts";
@@ -92,6 +93,15 @@ interface GivenOpening {
   readonly isNamedHolder?: boolean;
 }
 
+interface QueueStep {
+  do: "add" | "next" | "fill" | "free" | "response" | "overload" | "give-up";
+  id: string;
+  atMs: number;
+  times?: number;
+  deadlineMs?: number;
+  isRetry?: boolean;
+}
+
 interface TableStep {
   do: "call" | "keepalive" | "grow" | "connect" | "resize" | AddressState;
   address: string;
@@ -149,6 +159,27 @@ const rules: Readonly<Record<string, (given: never) => object>> = {
     };
   },
   "resends/limits": () => ({ resendAfterMs, openTriesMax }),
+
+  "call-queue/queue"({ steps }: { steps: QueueStep[] }) {
+    const queue = new CallQueue<QueuedCall & { id: string }>();
+    const calls = new Map<string, QueuedCall & { id: string }>();
+    const chosen: (string | null)[] = [];
+    for (const { id, atMs, deadlineMs, times = 1, ...step } of steps) {
+      const call = calls.get(id) ?? { id, sinceMs: atMs, deadlineMs };
+      calls.set(id, call);
+      const actions = {
+        add: () => queue.add(call, step.isRetry === true),
+        next: () => chosen.push(queue.next(atMs)?.id ?? null),
+        fill: () => queue.maybeTake(),
+        free: () => queue.free(),
+        response: () => queue.recordResponse(),
+        overload: () => queue.recordOverload(),
+        "give-up": () => queue.recordGiveUp(call, atMs),
+      };
+      for (let i = 0; i < times; i++) actions[step.do]();
+    }
+    return { chosen, places: queue.places };
+  },
 
   "addresses/table"(given: { configured: string[]; discovered?: string[]; steps: TableStep[] }) {
     const [table, chosen, closed] = [new AddressTable(given.configured), [] as unknown[], [] as string[]];

@@ -1,6 +1,7 @@
 import type { Scenario } from "../scene.ts";
 import { addresses } from "./addresses.ts";
 import { budgets } from "./budgets.ts";
+import { callQueue } from "./call-queue.ts";
 import { cluster } from "./cluster.ts";
 import { concurrency } from "./concurrency.ts";
 import { credentials } from "./credentials.ts";
@@ -27,6 +28,7 @@ export const scenarios: readonly Scenario[] = [
   ...resends,
   ...otherClusters,
   ...overload,
+  ...callQueue,
   ...addresses,
   ...restarts,
   ...shutdown,

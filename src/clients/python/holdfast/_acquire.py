@@ -28,6 +28,7 @@ from ._errors import (
 )
 from ._lease import deadline_of
 from ._loss import MAX_HOLD, session_ended
+from ._places import Place, Submission
 from ._runtime import Runtime
 from ._session import Session
 from ._transport import Abandoned
@@ -47,6 +48,7 @@ class Pause(NamedTuple):
     event: AwaitableEvent
     seconds: float | None
     blocked_by: tuple[Json, ...] = ()
+    is_for_place: bool = False  # The wait is in the client's call queue, and not for a holder.
 
 
 class Grant(NamedTuple):
@@ -62,7 +64,15 @@ _Outcome = Optional[Tuple[float, int, Json]]
 
 
 class Acquisition:
-    def __init__(self, runtime: Runtime, target: Target, wait: float | None, owner: str | None, is_own: bool):
+    def __init__(
+        self,
+        runtime: Runtime,
+        target: Target,
+        wait: float | None,
+        owner: str | None,
+        is_own: bool,
+        is_nested: bool,
+    ):
         self.grant: Grant | None = None
         self.attempt: Attempt | None = None
         self.owner = owner
@@ -72,22 +82,38 @@ class Acquisition:
         self._wait_max = _WAIT_SECONDS_MAX
         self._latest_since: int | None = None
         self._current: tuple[Session, Claim] | None = None  # The claim that may be queued or held.
-        self._is_cancelled = False
+        # A nested call must not wait behind acquires that may need its hold's release.
+        self._place = (
+            None if is_nested else Place(runtime.places, self._started, self._deadline + runtime.timeout)
+        )
+        self._submission: Submission | None = None  # Of the current claim, unless that was adopted.
+        self._is_cancelled = self._is_stepping = False
         self._is_last_claim = False  # Whether the current claim waits until the deadline.
         self._steps = self._run()
 
     def step(self) -> Pause | None:
         """Returns None once `grant` is set. After any exception, the caller must call `cancel`."""
         try:
+            self._is_stepping = True
             return None if self._is_cancelled else next(self._steps, None)
         finally:
+            self._is_stepping = False
             if self._is_cancelled and self.cancel():  # The claim may be newer than the cancellation.
                 self.release()
 
     def cancel(self) -> bool:
         """Gives up without blocking, even during a step. Returns true if `release` should follow."""
         self._is_cancelled = True
-        current = self._current
+        submission, current = self._submission, self._current
+        if submission is not None:
+            submission.is_cancelled = True
+        if self._place is not None:
+            self._place.record_give_up()
+            if not self._is_stepping:  # Otherwise its try may be in flight, and the step ends with a cancel.
+                self._place.free(False)
+        if current is not None and submission is not None and not submission.in_doubt:
+            current[0].remove(current[1])
+            return False
         outcome = None
         if self.attempt is not None:  # Its block will never run.
             outcome = {"outcome": "skipped"}
@@ -99,6 +125,8 @@ class Acquisition:
         current = self._current
         if current is not None:
             current[1].changed.set()
+        if self._place is not None and self._place.taken is not None:
+            self._place.taken.set()
 
     def release(self) -> None:
         """Releases the cancelled claim now, rather than after the next renewal."""
@@ -121,10 +149,16 @@ class Acquisition:
     def _acquire(self) -> Generator[Pause, None, None]:
         while True:
             session = self._runtime.live_session()
+            yield from self._take_place()
+            if session.is_over:
+                self._free_place(False)
+                self._check_not_released(session, {})
+                continue
+            submission = self._submission = Submission(self._place)
             claim = self._track(session, Claim(session.next_claim_id(), self._is_own))
             if self._is_cancelled:  # Checked after `_track`, so that either side sees the other's write.
                 return
-            outcome = yield from self._submit(session, claim)
+            outcome = yield from self._submit(session, claim, submission)
             if outcome is not None and outcome[1] == 200 and outcome[2].get("state") == "held":
                 if self._accept(session, claim, outcome[0], outcome[2]):
                     return
@@ -149,12 +183,28 @@ class Acquisition:
             if delay > 0:
                 yield Pause(AwaitableEvent(), delay)
 
+    def _take_place(self) -> Generator[Pause, None, None]:
+        place = self._place
+        taken = None if place is None else place.take()
+        if place is None or taken is None:
+            return
+        yield Pause(taken, None, is_for_place=True)
+        if place.stalled >= self._runtime.timeout or time.monotonic() >= place.deadline:
+            self._free_place(False)
+            raise HoldfastError("unavailable", "earlier acquires of this client got no response in time")
+
+    def _free_place(self, is_served: bool) -> None:
+        if self._place is not None:
+            self._place.free(is_served)
+
     def _track(self, session: Session, claim: Claim) -> Claim:
         session.add(claim)
         self._current = session, claim
         return claim
 
-    def _submit(self, session: Session, claim: Claim) -> Generator[Pause, None, _Outcome]:
+    def _submit(
+        self, session: Session, claim: Claim, submission: Submission
+    ) -> Generator[Pause, None, _Outcome]:
         """Sends one claim, and follows it until it is granted or denied."""
         wait = min(self._wait_max, self._left)
         self._is_last_claim = wait < self._wait_max
@@ -169,10 +219,10 @@ class Acquisition:
             fields["onDisconnect"] = "keep"
             session.poller.expect(claim)
         sent = now()
-        newer = {"standby": True} if self._target.is_standby else None
-        status, body = session.nodes.request_with(
-            newer, "POST", self._target.path, fields, session=session.id
-        )
+        try:
+            status, body = self._send(session, fields, submission)
+        except Abandoned:
+            return None
         session.poller.observe(body.get("revision", 0))
         if status == 202 and "latest" in fields and self._latest_since is None:
             self._latest_since = fields["latestSince"] = body["revision"]
@@ -193,6 +243,18 @@ class Acquisition:
             elif again[0] < 300 and session.give_up(claim):  # The cluster had forgotten the claim.
                 session.release(claim.id)
         return sent, status, body
+
+    def _send(self, session: Session, fields: Json, submission: Submission) -> tuple[int, Json]:
+        newer, response = {"standby": True} if self._target.is_standby else None, None
+        try:
+            response = session.nodes.request_with(
+                newer, "POST", self._target.path, fields, session=session.id, submission=submission
+            )
+            return response
+        finally:
+            self._free_place(response is not None)
+            if not submission.in_doubt:
+                session.restore_acks(fields)
 
     def _wait(
         self, session: Session, claim: Claim, blocked_by: tuple[Json, ...]
@@ -270,6 +332,7 @@ class Acquisition:
         held = {name_of(each) for each in view["resources"]}
         if not all(name in held or trim(name) in held for name in self._target.names):
             raise rejection_error(problem)
+        self._submission = None
         claim = self._track(session, Claim(view["claimId"], is_own=False))
         return self._accept(session, claim, sent, view)
 

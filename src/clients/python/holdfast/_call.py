@@ -23,6 +23,7 @@ from ._errors import HoldfastError
 from ._failover import FailoverWatch
 from ._http import Request
 from ._identity import REPLACED, Cluster
+from ._places import Submission
 from ._resends import OPEN_TRIES_MAX, may_resend
 from ._signals import reraise_if_from_handler
 from ._transport import Abandoned, Transport, Try
@@ -52,10 +53,14 @@ class Call:
         cluster: Cluster | None,
         timeout: float,
         stop: Callable[[], bool] | None,
+        submission: Submission | None = None,
     ) -> None:
         self._routing, self._request, self._cluster, self._stop = routing, request, cluster, stop
         self._begun, self._timeout = time.monotonic(), timeout
         self._end = self._begun + timeout + request.held
+        self._submission = submission
+        if submission is not None and submission.place is not None:
+            self._end -= submission.place.stalled
         self._tried: list[Address] = []
         self._pauses = self._redirects = 0
         self._permanently_failed: set[str] = set()
@@ -87,6 +92,8 @@ class Call:
                 )
             address, target, reply = target or self._pick([]), None, None
             self._begin_try(address)
+            if self._submission is not None and not self._submission.begin(self.attempt):
+                raise Abandoned
             try:
                 reply = self._send(max(0.1, self._end - time.monotonic()))
                 if reply.verdict is Verdict.FINAL:
@@ -97,6 +104,8 @@ class Call:
                     if (target := self._find_untried()) is None:
                         return reply
                     continue
+                if self._submission is not None and reply.body.get("code") == "overloaded":
+                    self._submission.record_overloaded(self.attempt)
                 if self._resend is not None:
                     return self._await_resend(*self._resend)
                 self._is_in_doubt |= reply.body.get("code") not in ("no-leader", "overloaded")

@@ -14,6 +14,7 @@ import os
 import selectors
 import socket
 import ssl
+import threading
 import time
 import urllib.parse
 import weakref
@@ -44,6 +45,10 @@ class NotHttp(OSError):
 
 class Disconnected(ConnectionError):
     """The peer closed the connection before the response was complete."""
+
+
+# The ALPN protocols belong to the TLS context, from which a new socket copies them.
+_alpn_mutex = PerProcess(threading.RLock)
 
 
 class Request(NamedTuple):
@@ -242,7 +247,12 @@ class _Connection:
         stream.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         if self.tls is None:
             return
-        secure = self.tls.wrap_socket(stream, server_hostname=host.rstrip("."), do_handshake_on_connect=False)
+        with _alpn_mutex.get():
+            # A node starts a keepalive's handshake ahead of those of new clients.
+            self.tls.set_alpn_protocols(["http/1.1", *["holdfast-renewal"] * request.is_keepalive])
+            secure = self.tls.wrap_socket(
+                stream, server_hostname=host.rstrip("."), do_handshake_on_connect=False
+            )
         self._socket = secure
         self._patiently(secure.do_handshake)
 

@@ -222,11 +222,12 @@ class _Call:
             owner = hold._owner.id
         is_own = lock._holder is None or not target.lock_names
         runtime = self._runtime = hold._runtime = lock._state.runtime.get()
-        self.acquisition = Acquisition(runtime, target, wait, owner, is_own)
+        blocks = [] if target.is_campaign else enclosing_blocks(runtime.lifecycle)
+        is_nested = any(not each._state.target.is_campaign for each in blocks)
+        self.acquisition = Acquisition(runtime, target, wait, owner, is_own, is_nested)
         self._undecided = [True]  # `pop` decides between the grant and a shutdown.
         hold._interrupt = self._interrupt
-        if not lock._state.target.is_campaign:
-            hold._enclosing = enclosing_blocks(runtime.lifecycle)
+        hold._enclosing = blocks
         if not lock._state.holds:
             lock._state.lost.clear()
         hold._caller, lock._state.holds[hold] = caller, None
@@ -251,7 +252,7 @@ class _Call:
                 self._runtime.releasers.submit(self.acquisition.release)
 
     def report(self, pause: Pause) -> None:
-        if not self._has_waited:
+        if not self._has_waited and not pause.is_for_place:
             self._has_waited = True
             emit(
                 self._lock._state.hooks.on_lock,

@@ -24,6 +24,7 @@ from ._fork import PerProcess
 from ._http import Request
 from ._identity import Cluster, Identity
 from ._keepalive import KeepAliveCall
+from ._places import Submission
 from ._transport import Transport
 
 
@@ -108,6 +109,7 @@ class Nodes:
         timeout: float | None = None,
         stop: Callable[[], bool] | None = None,
         cluster: Cluster | None = None,
+        submission: Submission | None = None,
     ) -> tuple[int, Json]:
         """Retries the request until a response is final, and returns its status and body.
 
@@ -118,7 +120,7 @@ class Nodes:
         if body is not None:
             headers["content-type"] = "application/json"
         request = Request(method, path, headers, b"" if body is None else encode_json(body), held)
-        reply = self._call(request, cluster, timeout, stop)[1]
+        reply = self._call(request, cluster, timeout, stop, submission)[1]
         return reply.status, reply.body
 
     def fetch_view(self, timeout: float) -> tuple[int, Json]:
@@ -132,6 +134,7 @@ class Nodes:
         cluster: Cluster | None,
         timeout: float | None,
         stop: Callable[[], bool] | None,
+        submission: Submission | None = None,
     ) -> tuple[str, Reply]:
         """Also returns the address that has served the request, if one has."""
         routing, outage = self._routing.get(), self._outage
@@ -140,10 +143,12 @@ class Nodes:
             raise HoldfastError("unavailable", outage[1])
         transport, seconds = routing.transport, self._timeout if timeout is None else timeout
         transport.credentials.prepare(seconds)
-        call = Call(routing, request, cluster, seconds, stop)
-        permits = transport.release_permits if request.method == "DELETE" else transport.permits
+        call = Call(routing, request, cluster, seconds, stop, submission)
+        is_reserved = submission is None and (cluster is not None or request.method == "DELETE")
+        permits = transport.reserved_permits if is_reserved else transport.permits
+        has_place = submission is not None and submission.place is not None
         try:
-            is_exempt = request.held or request.is_discovery or request.path == "/v1/sessions"
+            is_exempt = has_place or request.held or request.is_discovery or request.path == "/v1/sessions"
             reply = call.run() if is_exempt else _run_with_permit(call, permits, seconds)
         except HoldfastError as error:
             if error.code == "unavailable" and seconds == self._timeout:

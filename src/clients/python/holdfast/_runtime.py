@@ -13,8 +13,11 @@ from ._errors import HoldfastError, Json
 from ._events import SessionState, StateReporter
 from ._nodes import Nodes
 from ._owners import Caller
+from ._places import Places
 from ._session import Session
 from ._transport import REQUESTS_MAX
+
+_SPARE_WORKERS = 4  # For records and nested calls, while acquires use every place.
 
 
 class Lifecycle:
@@ -40,9 +43,10 @@ class Runtime:
         lifecycle: Lifecycle,
         on_state: Callable[[SessionState], object] | None = None,
     ) -> None:
-        self.lifecycle = lifecycle
+        self.lifecycle, self.timeout = lifecycle, nodes._timeout
         self.session: Session | None = None
-        self.workers = Workers(REQUESTS_MAX)
+        self.places = Places(REQUESTS_MAX)  # Each acquire in flight needs a connection.
+        self.workers = Workers(REQUESTS_MAX + _SPARE_WORKERS)
         self.releasers = Workers(REQUESTS_MAX)  # Releases must not queue behind acquires.
         self.notifier = Workers(1)  # Reports losses, which happen just when the workers are stuck.
         self.blocks: dict[object, Caller] = {}  # The holds that a `with` block is using.

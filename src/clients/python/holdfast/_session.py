@@ -138,6 +138,10 @@ class Session:
                 acks.append(self._acks.pop())
         return {"acks": acks} if acks else {}
 
+    def restore_acks(self, fields: Json) -> None:
+        """Takes back those of a request that no node has applied."""
+        self._acks.extend(fields.get("acks", ()))
+
     def add(self, claim: Claim) -> None:
         with self._mutex:
             self._claims.add(claim)

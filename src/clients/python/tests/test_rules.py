@@ -15,6 +15,7 @@ from holdfast._backoff import (
     backoff_seconds,
     may_fail_fast,
 )
+from holdfast._call_queue import CallQueue, QueuedCall
 from holdfast._claims import Claim
 from holdfast._classify import classify
 from holdfast._clock import advance
@@ -94,6 +95,32 @@ def run_permanent(given):
 @rule("retries/limits")
 def run_limits(_):
     return {"timeoutMs": ms(DEFAULT_TIMEOUT_SECONDS), "redirectsMax": REDIRECTS_MAX}
+
+
+@rule("call-queue/queue")
+def run_queue(given):
+    queue, calls, filled, chosen = CallQueue(512), {}, [], []
+    for step in given["steps"]:
+        action, now = step["do"], step.get("atMs", 0) / 1000
+        for _ in range(step.get("times", 1)):
+            if action == "add":
+                calls[step["id"]] = QueuedCall(now, step.get("deadlineMs", math.inf) / 1000)
+                queue.add(calls[step["id"]], step.get("isRetry", False))
+            elif action == "next":
+                call = queue.next(now)
+                chosen.append(next((name for name, each in calls.items() if each is call), None))
+            elif action == "fill":
+                queue.add(QueuedCall(now), False)
+                filled.append(queue.next(now))
+            elif action == "free":
+                queue.free(filled.pop())
+            elif action == "response":
+                queue.record_response()
+            elif action == "overload":
+                queue.record_overload()
+            else:
+                queue.record_give_up(calls[step["id"]], now)
+    return {"chosen": chosen, "places": queue.places}
 
 
 @rule("resends/request")

@@ -9,16 +9,17 @@ import { sleep, within } from "../transport/abort.ts";
 import type { LockLostError } from "../values/errors.ts";
 import { omitUndefined } from "../values/omit-undefined.ts";
 import { namesIn, wantedName } from "../values/resources.ts";
-import { type ClaimResponse, parseClaim } from "../values/responses.ts";
+import { type ClaimResponse, parseClaim, type RawResponse } from "../values/responses.ts";
 import {
   type AcquireContext,
   type AcquireRequest,
+  type CallProgress,
   untilCancelled,
-  type WaitOrigin,
 } from "./acquire-request.ts";
 import type { Denied } from "./denials.ts";
 import { Hold } from "./hold.ts";
 import { isRunScope } from "./hold-policy.ts";
+import { Submission } from "./submission.ts";
 
 export interface DeniedClaim {
   readonly kind: "denied";
@@ -46,8 +47,9 @@ export class PendingClaim {
   readonly #context: AcquireContext;
   readonly #session: ClientSession;
   readonly #request: AcquireRequest;
-  readonly #waitOrigin: WaitOrigin;
+  readonly #progress: CallProgress;
   readonly #claimId: string;
+  readonly #submission: Submission;
   /** When the request that returned the grant was sent. */
   #sentAtMs: number;
   #isWaitReported = false;
@@ -57,21 +59,29 @@ export class PendingClaim {
     context: AcquireContext,
     session: ClientSession,
     request: AcquireRequest,
-    waitOrigin: WaitOrigin,
+    progress: CallProgress,
   ) {
     this.#context = context;
     this.#session = session;
     this.#request = request;
-    this.#waitOrigin = waitOrigin;
+    this.#progress = progress;
     this.#claimId = session.nextClaimId(isRunScope(request.scope));
     this.#sentAtMs = context.clock.now();
+    this.#submission = new Submission(progress.place);
   }
 
   /** `waitMs` limits this claim, and `leftMs` the whole call. */
   async run(waitMs: number, leftMs: number): Promise<ClaimResult> {
     const untilMs = this.#session.clock.now() + leftMs;
-    const response = await untilCancelled(this.#decide(this.#fields(waitMs), untilMs), this.#request).catch(
+    const fields = this.#fields(waitMs);
+    const response = await untilCancelled(this.#decide(fields, untilMs), this.#request).catch(
       async (error: unknown) => {
+        this.#progress.place?.recordGiveUp();
+        this.#submission.isCancelled = true;
+        if (!this.#submission.mayHaveApplied) {
+          this.#session.restoreAcks(fields["acks"] as readonly number[] | undefined);
+          throw error;
+        }
         // The claim may already have been granted, or may be granted later. No caller would release it, so
         // release it here.
         const withdrawn = this.#giveUp();
@@ -82,7 +92,8 @@ export class PendingClaim {
       },
     );
     if (response === undefined) {
-      void this.#giveUp();
+      this.#submission.isCancelled = true;
+      if (this.#submission.mayHaveApplied) void this.#giveUp();
       return { kind: "session-over" };
     }
     if (response.kind === "held") return this.#hold(response.claim);
@@ -94,7 +105,7 @@ export class PendingClaim {
   #fields(waitMs: number): ClaimFields {
     const { wanted, maxHoldMs, minHoldMs, lockDelayMs, latest, latestNumber, beside, metadata, owner } =
       this.#request;
-    const { since } = this.#waitOrigin;
+    const { since } = this.#progress;
     return {
       sessionId: this.#session.id,
       claimId: this.#claimId,
@@ -116,11 +127,18 @@ export class PendingClaim {
     const { onEvent, latest, maxHoldMs } = this.#request;
     const session = this.#session;
     const isFollowed = onEvent !== undefined || latest !== undefined;
+    const { place } = this.#progress;
     const queued = (): void => {
+      place?.free(true);
       this.#isQueued = true;
       if (isFollowed) this.#queued();
     };
-    const first = await queueing.submit(session, fields, queued, untilMs);
+    let first: RawResponse | undefined;
+    try {
+      first = await queueing.submit(session, fields, queued, untilMs, this.#submission);
+    } finally {
+      place?.free(first !== undefined);
+    }
     if (first === undefined) return undefined;
     if (first.mayStillSucceed === true) void this.#giveUp();
     let response = parseClaim(first);
@@ -162,7 +180,7 @@ export class PendingClaim {
     if (this.#isWaitReported) return;
     this.#isWaitReported = true;
     const { latest, onEvent, wanted } = this.#request;
-    if (latest !== undefined) this.#waitOrigin.since ??= revision;
+    if (latest !== undefined) this.#progress.since ??= revision;
     onEvent?.({ kind: "waiting", name: wantedName(wanted), blockedBy });
   }
 
@@ -173,7 +191,7 @@ export class PendingClaim {
   async #explanation(fields: ClaimFields): Promise<Denied | undefined> {
     const { queueing, clock } = this.#context;
     const again =
-      this.#request.latest === undefined ? fields : { ...fields, latestSince: this.#waitOrigin.since ?? 0 };
+      this.#request.latest === undefined ? fields : { ...fields, latestSince: this.#progress.since ?? 0 };
     const pending = queueing.submit(this.#session, again).then(
       (raw) => {
         // If the cluster had forgotten the claim, this request created a new one, which must be released.

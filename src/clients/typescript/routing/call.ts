@@ -76,6 +76,7 @@ export class Call {
     this.#request = request;
     this.#isKeepAlive = request.leaseLeftMs !== undefined;
     this.#time = new RequestTime(request, routing.options);
+    this.#time.spend(request.observer?.stalledMs ?? 0);
   }
 
   /** Rejects with NoResponse, or with the signal's reason if it is aborted. */
@@ -88,6 +89,7 @@ export class Call {
     let fallback: ApiResponse | undefined;
     for (let next: Address | undefined; ; ) {
       signal?.throwIfAborted();
+      if (request.observer?.isCancelled === true) throw new Error("the caller has given up");
       if (clusterId !== undefined && clusterId !== addresses.clusterId && usesSession(request))
         return sessionReplaced;
       if (this.#open.winner !== undefined) return this.#finish(this.#open.winner);
@@ -173,16 +175,23 @@ export class Call {
     if (tried.includes(address)) tried.splice(tried.indexOf(address), 1);
     tried.push(address);
     this.latest = this.#routing.addresses.createTry(address, this.#request, limitMs);
-    const { pollMs, path } = this.#request;
+    const { pollMs, path, observer } = this.#request;
+    observer?.recordSent();
     // The node may already proxy to a new leader, where abandoning the poll would cancel the claim.
     if (this.#failures.count > 0 && pollMs && path.startsWith("/v1/claims/")) this.latest.term = 0;
     return this.latest;
   }
 
-  #endTry({ sentMs, timeoutMs, isQueued }: Try, { kind }: TryResult): void {
+  #endTry({ sentMs, timeoutMs, isQueued }: Try, result: TryResult): void {
+    if (
+      result.kind === "failure" &&
+      result.failure.kind === "responded" &&
+      result.failure.code === "overloaded"
+    )
+      this.#request.observer?.recordOverloaded(this.#request.pollMs !== undefined);
     // A try takes longer than its timeout only if this process was too busy to run its timer.
     this.#time.spend(Math.min(this.#routing.addresses.nowMs() - sentMs, timeoutMs));
-    if (isQueued !== true || kind === "response") return;
+    if (isQueued !== true || result.kind === "response") return;
     this.#failures.wasQueued = true;
     this.#refreshedFor = [];
     this.#time.restart();

@@ -47,6 +47,17 @@ export interface ApiRequest {
    * all nodes have been tried.
    */
   readonly isEnough?: (response: ApiResponse) => boolean;
+  readonly observer?: TryObserver | undefined;
+}
+
+/** An acquire's view of its request's tries. */
+export interface TryObserver {
+  /** How much of the timeout the call queue has used up. */
+  readonly stalledMs: number;
+  /** True if no further try may start. Unlike an aborted signal, it lets the one in flight finish. */
+  readonly isCancelled: boolean;
+  recordSent(): void;
+  recordOverloaded(isLongPoll: boolean): void;
 }
 
 export type SendRequest = (request: ApiRequest) => Promise<ApiResponse>;

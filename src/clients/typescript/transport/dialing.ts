@@ -3,6 +3,7 @@
  * last. All clients of a thread share this order, as they share its HTTP connections.
  */
 import type { LookupFunction, Socket } from "node:net";
+import { renewalProtocol } from "../../../api/frames.ts";
 import { slowMs } from "./http-types.ts";
 import { lookup } from "./lookup.ts";
 
@@ -22,14 +23,18 @@ const hostNames = new Map<string, HostName>();
 
 export interface Dial {
   /** For the request that may open a connection. */
-  readonly options: { readonly lookup: LookupFunction; readonly autoSelectFamilyAttemptTimeout: number };
+  readonly options: {
+    readonly lookup: LookupFunction;
+    readonly autoSelectFamilyAttemptTimeout: number;
+    readonly ALPNProtocols?: string[];
+  };
   /** Call this with the request's socket, whether it is new or reused. */
   watch(socket: Socket): void;
   /** Makes new connections prefer another address than that socket's. */
   demote(): void;
 }
 
-export function createDial(url: string): Dial {
+export function createDial(url: string, isKeepAlive: boolean): Dial {
   const { hostname } = new URL(url);
   const name = hostNames.get(hostname) ?? { demoted: [], attemptMs: slowMs };
   hostNames.set(hostname, name);
@@ -38,7 +43,11 @@ export function createDial(url: string): Dial {
     if (address !== undefined) name.demoted = [...name.demoted.filter((each) => each !== address), address];
   };
   return {
-    options: { lookup: lookupInOrder, autoSelectFamilyAttemptTimeout: name.attemptMs },
+    options: {
+      lookup: lookupInOrder,
+      autoSelectFamilyAttemptTimeout: name.attemptMs,
+      ...(isKeepAlive && { ALPNProtocols: ["http/1.1", renewalProtocol] }),
+    },
     demote: () => demote(peer),
     watch(socket) {
       if (!socket.connecting) return void (peer = socket.remoteAddress);

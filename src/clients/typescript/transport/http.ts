@@ -68,7 +68,7 @@ export async function open(
     ...length,
   };
   return new Promise((resolve, reject) => {
-    const dial = createDial(url);
+    const dial = createDial(url, leaseLeftMs !== undefined);
     let isSent = false;
     // If the client tried several addresses and all of them failed, the error has a code but no message.
     const fail = ({ message, code = "" }: NodeJS.ErrnoException): void => {

@@ -94,7 +94,7 @@ export class Connection {
     this.#beatMs = beatMs;
     this.#trust = trust;
     this.#parts = parts;
-    this.#dial = createDial(origin);
+    this.#dial = createDial(origin, parts.isKeepAlive);
     // HTTP reports an unusable CA or token.
     this.#connect().catch(() => this.#overHttp(this.#end()));
   }

@@ -15,7 +15,7 @@ import { SliceScheduler } from "./load-shedding/slice-scheduler.ts";
 import { FailoverPolls } from "./watch/failover-polls.ts";
 import { createWatchers, type Watchers } from "./watch/watchers.ts";
 
-const realHost: HttpHost = {
+export const realHost: HttpHost = {
   after: (ms, run) => {
     const timer = setTimeout(run, ms);
     return () => clearTimeout(timer);
@@ -28,6 +28,7 @@ export function createContext(
   limits: ListenerLimits = defaultLimits,
   host: HttpHost = realHost,
   requestQueue: HttpContext["requestQueue"] = new RequestQueue(limits.queuedBytes),
+  intake?: HttpContext["intake"],
 ): HttpContext {
   const after: HttpHost["after"] = (ms, run) => host.after(ms, run);
   let watchers: Watchers | undefined;
@@ -36,6 +37,7 @@ export function createContext(
     limits,
     host,
     requestQueue,
+    ...(intake && { intake }),
     inFlight: new LinkedList(),
     admission: new Admission(limits),
     leaderGate: new LeaderGate(),

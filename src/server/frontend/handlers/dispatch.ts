@@ -37,6 +37,8 @@ export const dispatch: Dispatch = (context, incoming) => {
   const route = { id: match.id, node, target, param: match.param, requestClass };
   const exchange = new Exchange(context, incoming, route);
   exchange.onEnd(() => admission.releaseSlot(requestClass, realm, connection));
+  if (match.id === "open-session" && context.intake !== undefined)
+    exchange.onEnd(context.intake.trackOpening());
   if (handler !== undefined) exchange.guard(() => handler(exchange));
   else if (context.leaderGate.isClosed(node, match.id)) hold(exchange, incoming, realm);
   else if (needsConfirmedRead) rejectAfterConfirmedRead(exchange, incoming.identify, match);

@@ -13,6 +13,7 @@ import type { Outcome } from "../../../core/locks/outcomes.ts";
 import type { Settings } from "../../../core/locks/settings.ts";
 import type { GrantReservation, HoldfastNode, NotLeading, Proposal, View } from "../../node/contract.ts";
 import { perClass, realmOfCaller } from "../listener/fair-share.ts";
+import type { Intake } from "../listener/intake.ts";
 import type { ListenerLimits } from "../listener/limits.ts";
 import type { HttpServerOptions } from "./contract.ts";
 import { GrantGate, outcomeAfterCancellation } from "./grant-gate.ts";
@@ -109,6 +110,8 @@ export interface HttpContext {
   readonly host: HttpHost;
   /** Schedules incoming requests, as well as the responses to confirmed reads. */
   readonly requestQueue: Pick<RequestQueue, "submit">;
+  /** Undefined for a member without a listener. */
+  readonly intake?: Pick<Intake, "trackOpening">;
   readonly inFlight: LinkedList<Exchange>;
   readonly admission: Admission;
   readonly leaderGate: LeaderGate;

@@ -115,18 +115,25 @@ export function createApp(context: HttpContext, proxy?: LeaderProxy): FastifyIns
       options.onRequest?.(peekCaller(options, message).name);
       sendProblem(context, problem, request, reply);
     };
+    // `dispatch` counts the rest of its time. The wait for the body must not count, because the client controls it.
+    const isOpening = target.match.kind === "route" && target.match.id === "open-session";
+    const endWait = isOpening ? context.intake?.trackOpening() : undefined;
     context.requestQueue.submit(requestClass, {
       realm: () => realmOfCaller(peekCaller(options, message)),
       // Fastify reads the body asynchronously, so the handler runs after `handle` has returned.
       deferredMs: requestClass === "renewal" || request.method === "GET" ? 0 : 0.25,
       handle() {
+        endWait?.();
         const authorization = checkRequest(context, message, target, requestClass);
         message[authorizationKey] = authorization;
         const problem = authorization.problem ?? reserveBody(context, requestClass, request, reply);
         if (problem === undefined) done();
         else rejectEarly(problem);
       },
-      reject: () => rejectEarly(tooManyRequests),
+      reject() {
+        endWait?.();
+        rejectEarly(tooManyRequests);
+      },
     });
   });
   app.addHook("onResponse", (request, reply, done) => {

@@ -4,12 +4,13 @@ import type { AddressInfo, Server } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { FastifyInstance } from "fastify";
 import { formatAddress } from "../../../base/host-port.ts";
-import { createContext } from "../handlers/context.ts";
+import { createContext, realHost } from "../handlers/context.ts";
 import type { HttpServer, HttpServerOptions } from "../handlers/contract.ts";
 import type { HttpContext, HttpHost } from "../handlers/exchange.ts";
 import type { HistoryMessage } from "../handlers/history/searches.ts";
-import { RequestQueue } from "../handlers/load-shedding/request-queue.ts";
+import { RequestQueue, realLoop } from "../handlers/load-shedding/request-queue.ts";
 import { runGuarded } from "../handlers/render/problems.ts";
+import { Intake } from "../listener/intake.ts";
 import { defaultLimits, type ListenerLimits } from "../listener/limits.ts";
 import { createListener, type Listener } from "../listener/listener.ts";
 import { ForwardedClients } from "../proxy/forwarded-clients.ts";
@@ -32,8 +33,9 @@ export async function createHttpServer(
   options: HttpServerOptions,
   limits: ListenerLimits = defaultLimits,
 ): Promise<HttpServer> {
-  const requestQueue = new RequestQueue(limits.queuedBytes);
-  const context = createContext(options, limits, undefined, requestQueue);
+  const intake = new Intake({ ...realLoop, after: realHost.after, leaderTerm: () => leaderTermOf(options) });
+  const requestQueue = new RequestQueue(limits.queuedBytes, realLoop, intake);
+  const context = createContext(options, limits, realHost, requestQueue, intake);
   const parts = { newId: idsOf(context.host) };
   const { otherMembers } = options;
   const forwarding = otherMembers && {
@@ -42,9 +44,8 @@ export async function createHttpServer(
   };
   const app = createApp(context, forwarding && new LeaderProxy(forwarding.outbound));
   await app.ready();
-  const listener = createListener(app.server, options, limits, heldBytes);
+  const listener = createListener(app.server, { ...options, intake }, limits, heldBytes);
   context.keepAliveNodes.countConnections = () => listener.open;
-  listener.server.on("connection", () => requestQueue.recordAccepted());
   // Do not limit the header count, because Node.js would silently drop the excess headers, possibly including
   // Content-Length. Total header size is already limited.
   app.server.maxHeadersCount = 0;
@@ -53,6 +54,12 @@ export async function createHttpServer(
   const sockets = serveSockets(app.server, context, { ...parts, forwarding: forwarding?.outbound });
   await listen(listener.server, options.listen);
   return new RunningServer({ context, app, listener, sockets, forwarding });
+}
+
+function leaderTermOf(options: HttpServerOptions): number | undefined {
+  const node = options.node();
+  const notLeading = node?.notLeading();
+  return notLeading === undefined || notLeading.leader !== undefined ? node?.term : undefined;
 }
 
 /** Returns a generator of connection IDs that are unique across restarts of this node. */

@@ -11,7 +11,12 @@ import type { WebSocket } from "ws";
 import { passOnHeader } from "../../../api/frames.ts";
 import type { HttpContext } from "../handlers/exchange.ts";
 import { type FrameCarrier, Frames } from "../handlers/frames.ts";
-import { type FrameCaller, type ParsedFrame, parseFrame } from "../handlers/parse-frame.ts";
+import {
+  type FrameCaller,
+  type FramedRequest,
+  type ParsedFrame,
+  parseFrame,
+} from "../handlers/parse-frame.ts";
 import { runGuarded } from "../handlers/render/problems.ts";
 import { type ProxyClock, realClock } from "../proxy/clock.ts";
 import {
@@ -44,6 +49,8 @@ export class WebSocketConnection implements FrameCarrier, ConnectedClient {
   #keepAlives: Frames | undefined;
   /** Set while the client's frames are forwarded. */
   #forwarder: Forwarder | undefined;
+  /** Set from a request to open a session until the next response. A follower cannot tell responses apart. */
+  #endOpening: (() => void) | undefined;
 
   constructor(context: HttpContext, socket: WebSocket, opened: OpenedSocket) {
     this.#context = context;
@@ -65,6 +72,7 @@ export class WebSocketConnection implements FrameCarrier, ConnectedClient {
         this.terminate();
     });
     socket.on("close", () => {
+      this.#endOpening?.();
       this.#forwarder?.end();
       this.#frames?.handleClose();
       this.#keepAlives?.handleClose();
@@ -83,6 +91,8 @@ export class WebSocketConnection implements FrameCarrier, ConnectedClient {
     const parsed = this.requiresProxy ? this.#parse(text) : undefined;
     if (forwarding !== undefined && parsed !== undefined && hasOnlyKeepAlives(parsed))
       return this.#handleKeepAlives(parsed, forwarding);
+    if (parsed?.requests.some(opensSession) === true)
+      this.#endOpening ??= this.#context.intake?.trackOpening();
     // If this node is no longer the leader and the client has no pending requests, switch to forwarding so
     // that the client need not reconnect.
     const maySwitch = this.#forwarder === undefined && this.#isNotLeader && this.#frames?.isIdle !== false;
@@ -123,6 +133,8 @@ export class WebSocketConnection implements FrameCarrier, ConnectedClient {
 
   /** A client that does not read its responses stays paused until the ping check terminates its connection. */
   send(text: string): void {
+    this.#endOpening?.();
+    this.#endOpening = undefined;
     this.#socket.send(text, this.#handleWritten);
     if (!this.isReading()) this.pause();
   }
@@ -157,6 +169,7 @@ export class WebSocketConnection implements FrameCarrier, ConnectedClient {
   }
 
   close(code: number, reason: string): void {
+    this.#endOpening?.();
     // Clients assume that no request is executed after the connection has closed.
     this.#frames?.handleClose();
     this.#keepAlives?.handleClose();
@@ -166,6 +179,10 @@ export class WebSocketConnection implements FrameCarrier, ConnectedClient {
   terminate(): void {
     this.#socket.terminate();
   }
+}
+
+function opensSession(request: FramedRequest): boolean {
+  return "match" in request && request.match.id === "open-session";
 }
 
 function hasOnlyKeepAlives({ requests }: ParsedFrame): boolean {

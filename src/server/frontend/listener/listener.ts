@@ -9,12 +9,14 @@
 import type { Server as HttpServer } from "node:http";
 import { createServer, type Server, type Socket } from "node:net";
 import { createServer as createSecureServer, type SecureContextOptions } from "node:tls";
+import { renewalProtocol } from "../../../api/frames.ts";
 import type { NodeCertificates } from "../../certs/folder.ts";
 import type { PortTls } from "../../certs/reloader.ts";
 import { peekFirstBytes, tlsHandshake } from "../../sniff-protocol.ts";
 import { isSecure, violatesTlsPolicy } from "./authenticate.ts";
 import { type AcceptedConnection, ConnectionSlots } from "./connection-slots.ts";
 import { Connections } from "./connections.ts";
+import type { Intake } from "./intake.ts";
 import type { ListenerLimits, OnLimit } from "./limits.ts";
 import { type Activity, ProgressTimeout } from "./timeouts.ts";
 
@@ -54,11 +56,12 @@ interface ListenerOptions {
   readonly onLimit?: OnLimit | undefined;
   /** Maximum number of connected clients. */
   readonly connections: number;
+  readonly intake: Intake;
 }
 
 export function createListener(
   app: HttpServer,
-  { tls, others, onLimit, connections: max }: ListenerOptions,
+  { tls, others, onLimit, connections: max, intake }: ListenerOptions,
   limits: ListenerLimits,
   /** Returns the size of an HTTP connection's responses that are not yet in the socket's buffer, unless it is idle. */
   heldBytes: (socket: Socket) => number | undefined,
@@ -78,7 +81,6 @@ export function createListener(
   const silent = new Set<Socket>();
   const slots = new ConnectionSlots(max);
   const connections = new Connections(limits, onLimit);
-  const handshakes = new HandshakePacer();
   const serve = (socket: Socket, accepted: AcceptedConnection | undefined): void => {
     silent.add(socket);
     socket.on("close", () => silent.delete(socket));
@@ -104,7 +106,7 @@ export function createListener(
         });
       }
       if (isHandshake && secure !== undefined)
-        handshakes.add(socket, () => {
+        queueHandshake(intake, socket, () => {
           if (accepted !== undefined) slots.beginHandshake(accepted);
           secure.emit("connection", socket);
         });
@@ -112,6 +114,7 @@ export function createListener(
     });
   };
   const server = createServer({ noDelay: true }, (socket) => serve(socket, slots.add(socket)));
+  server.on("connection", () => intake.recordAccepted());
   app.on("request", ({ socket }) => connections.watch(socket, heldBytes));
   app.on("upgrade", ({ socket }) => connections.watch(socket, () => heldBytes(socket) ?? 0));
   // Node.js enforces a server's timeouts only after this event. `app` never listens itself, so emit the event
@@ -138,41 +141,19 @@ function tlsOptionsOf({ http }: NodeCertificates): SecureContextOptions {
   return { cert: http.certificate, key: http.key, minVersion: "TLSv1.3" };
 }
 
-const handshakesPerIteration = 4;
-
-/**
- * Starts client TLS handshakes a few at a time. Each handshake blocks the event loop for a millisecond or
- * more, and thousands of clients reconnect together when another node fails. Pacing the handshakes lets the
- * node serve its peers and open connections between them, while every iteration still starts some.
- */
-class HandshakePacer {
-  /** Each returns false if its client has gone. */
-  readonly #waiting: (() => boolean)[] = [];
-  /** The number of those that have waited for a whole iteration. */
-  #ready = 0;
-
-  /**
-   * Calls `begin` in a later event loop iteration, unless the client has closed the connection. After a stall,
-   * the accept queue is full of such connections, and their handshakes would delay the clients' retries.
-   */
-  add(socket: Socket, begin: () => void): void {
-    const destroy = (): void => void socket.destroy();
-    // A stream reports its end only once its data has been read.
-    const hello: unknown = socket.read();
-    socket.on("error", destroy).on("end", destroy);
-    const start = (): boolean => {
-      if (socket.destroyed) return false;
-      socket.off("error", destroy).off("end", destroy).unshift(hello);
-      begin();
-      return true;
-    };
-    if (this.#waiting.push(start) === 1) setImmediate(() => this.#startNext());
-  }
-
-  #startNext(): void {
-    for (let started = 0; this.#ready > 0 && started < handshakesPerIteration; this.#ready--)
-      if (this.#waiting.shift()?.() === true) started++;
-    this.#ready = this.#waiting.length;
-    if (this.#ready > 0) setImmediate(() => this.#startNext());
-  }
+/** Calls `begin` when it is the connection's turn, unless the client has closed it by then. */
+function queueHandshake(intake: Intake, socket: Socket, begin: () => void): void {
+  const drop = (): void => {
+    remove();
+    socket.destroy();
+  };
+  // A stream reports its end only once its data has been read.
+  const hello = socket.read() as Buffer;
+  socket.on("error", drop).on("end", drop).on("close", drop);
+  const start = (): void => {
+    if (socket.destroyed) return;
+    socket.off("error", drop).off("end", drop).off("close", drop).unshift(hello);
+    begin();
+  };
+  const remove = intake.add({ start, drop, isRenewal: hello.includes(renewalProtocol) });
 }

@@ -8,10 +8,9 @@ import type { RequestClass } from "../../../../api/routes.ts";
 import { present } from "../../../../base/assert.ts";
 import { LinkedList } from "../../../../base/linked-list.ts";
 import { byteShares, type FairShare } from "../../listener/fair-share.ts";
+import type { Intake } from "../../listener/intake.ts";
 
 const sliceMs = 10;
-/** Accepting a connection and serving its first request takes up to a millisecond. */
-const acceptSliceMs = 50;
 /** Clients time out and retry after a few seconds, so a later response would be wasted work. */
 const waitMsMax = 1_000;
 /** Approximate memory used by a queued request, apart from its text. */
@@ -45,7 +44,10 @@ export interface EventLoop {
   afterTurn(run: () => void): void;
 }
 
-const realLoop: EventLoop = { nowMs: () => performance.now(), afterTurn: (run) => void setImmediate(run) };
+export const realLoop: EventLoop = {
+  nowMs: () => performance.now(),
+  afterTurn: (run) => void setImmediate(run),
+};
 
 /** One caller's queued requests of one class. Invariant: not empty. */
 interface Backlog {
@@ -56,28 +58,27 @@ interface Backlog {
 
 export class RequestQueue {
   readonly #loop: EventLoop;
+  readonly #intake: Pick<Intake, "isAccepting">;
   readonly #bytes: Readonly<Record<RequestClass, FairShare>>;
   readonly #backlogs = new Map<string, Backlog>();
   /** The values of `#backlogs`, in the order in which they are served. */
   readonly #urgent = new LinkedList<Backlog>();
   readonly #others = new LinkedList<Backlog>();
   #sliceSinceMs = Number.NEGATIVE_INFINITY;
-  /** The start of the time slice that is reserved for accepting connections, while there is one. */
-  #acceptingSinceMs: number | undefined;
-  #hasAccepted = false;
   /**
    * True if `#next` is scheduled for the end of this event loop iteration. Invariant: true while any request
-   * is queued, and while connections are being accepted.
+   * is queued.
    */
   #isScheduled = false;
 
-  constructor(bytesMax: number, loop = realLoop) {
+  constructor(bytesMax: number, loop = realLoop, intake = { isAccepting: false }) {
+    this.#intake = intake;
     this.#bytes = byteShares(bytesMax);
     this.#loop = loop;
   }
 
   submit(requestClass: RequestClass, request: IncomingRequest): void {
-    const mayOthersRun = this.#others.size === 0 && this.#acceptingSinceMs === undefined;
+    const mayOthersRun = this.#others.size === 0 && !this.#intake.isAccepting;
     const isFirst = this.#urgent.size === 0 && (isUrgent(requestClass) || mayOthersRun);
     const nowMs = this.#loop.nowMs();
     if (isFirst && this.#hasTime(nowMs)) return this.#handle(request);
@@ -88,16 +89,6 @@ export class RequestQueue {
     if (isLate || !this.#bytes[requestClass].take(realm, bytesOf(request))) return request.reject();
     (backlog ?? this.#addBacklog(requestClass, realm)).requests.add({ request, sinceMs: nowMs });
     if (!isUrgent(requestClass)) request.order?.add(request);
-  }
-
-  /**
-   * Must be called for each new connection. Node.js accepts one connection per event loop iteration, so with
-   * a full time slice in each, a hundred new clients would wait for a second. While connections arrive, every
-   * other slice therefore runs only urgent requests, which makes its iterations short.
-   */
-  recordAccepted(): void {
-    this.#hasAccepted = true;
-    this.#acceptingSinceMs ??= this.#loop.nowMs();
     this.#schedule();
   }
 
@@ -127,16 +118,12 @@ export class RequestQueue {
   }
 
   #next(): void {
-    const nowMs = this.#loop.nowMs();
-    const isAccepting = this.#hasAccepted && nowMs - (this.#acceptingSinceMs ?? nowMs) < acceptSliceMs;
-    if (!isAccepting) this.#acceptingSinceMs = undefined;
-    this.#hasAccepted = false;
     this.#isScheduled = false;
-    if (!isAccepting && this.#backlogs.size === 0) return;
-    this.#sliceSinceMs = nowMs;
+    if (this.#backlogs.size === 0) return;
+    this.#sliceSinceMs = this.#loop.nowMs();
     this.#schedule();
     while (this.#urgent.size > 0 && this.#hasTime()) this.#handleNextOf(this.#urgent);
-    if (isAccepting) return;
+    if (this.#intake.isAccepting) return;
     // Always handle at least one other request: it may be a release that unblocks a waiter.
     do this.#handleNextOf(this.#others);
     while (this.#others.size > 0 && this.#hasTime());

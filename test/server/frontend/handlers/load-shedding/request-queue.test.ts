@@ -1,6 +1,5 @@
 /** Tests how the request queue queues and prioritizes a burst of requests. */
-import { setImmediate } from "node:timers/promises";
-import { afterEach, describe, expect, it, vi } from "vitest";
+import { describe, expect, it, vi } from "vitest";
 import type { RequestClass } from "../../../../../src/api/routes.ts";
 import { LinkedList } from "../../../../../src/base/linked-list.ts";
 import {
@@ -138,34 +137,6 @@ it("the request queue serves callers round-robin, and sheds only the caller whos
   await until(() => done.length === 6);
 
   expect(done).toEqual(["loud rejected", "loud", "quiet", "loud", "loud", "loud"]);
-});
-
-describe("while connections arrive in every event loop iteration, the request queue", () => {
-  afterEach(() => void vi.restoreAllMocks());
-
-  it("runs only renewals for one time slice, and then serves the other requests", async () => {
-    let nowMs = 0;
-    vi.spyOn(performance, "now").mockImplementation(() => nowMs);
-    const queue = new RequestQueue(Infinity);
-    const done: string[] = [];
-    queue.recordAccepted();
-    queue.submit(
-      "ordinary",
-      arrival(() => done.push(`lock at ${nowMs}`)),
-    );
-    queue.submit(
-      "renewal",
-      arrival(() => done.push(`renewal at ${nowMs}`)),
-    );
-
-    while (done.length < 2 && nowMs < 100) {
-      await setImmediate();
-      nowMs++;
-      queue.recordAccepted();
-    }
-
-    expect(done).toEqual(["renewal at 0", "lock at 50"]);
-  });
 });
 
 it("the request queue counts a request's deferred work against the time slice", () => {

@@ -120,6 +120,7 @@ final class Acquirer {
   }
 
   private void start(Acquisition call, Activity.Entry entry) {
+    call.isNested = entry.isInHold;
     threads.recovery.add(call);
     entry.onShutdown(() -> threads.execute(call::reject));
     threads.execute(call::start);

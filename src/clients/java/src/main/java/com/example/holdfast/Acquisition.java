@@ -29,6 +29,8 @@ final class Acquisition implements Recovery.Participant {
   volatile boolean isAbandoned;
   /** Set before the start for a campaign, and cleared if a node does not know the field. */
   boolean isStandby;
+  /** Set before the start. A nested call must not wait behind acquires that may need its hold's release. */
+  boolean isNested;
 
   private final Sessions client;
   private final NamedHolder named;
@@ -46,8 +48,10 @@ final class Acquisition implements Recovery.Participant {
   private Scope scope;
   /** The current claim, its requests, and when it was sent. */
   private Claim claim;
+  private Submission submission;
   private Scope attempt;
   private long sent;
+  private List<Long> acks = List.of();
 
   /** The owner is null for {@link Ownership#NONE}. */
   Acquisition(Sessions client, LockRequest request, Ownership ownership, Owner owner) {
@@ -128,19 +132,41 @@ final class Acquisition implements Recovery.Participant {
     client.live((session, error) -> {
       if (error != null) {
         fail(error);
+      } else if (scope.isOpen() && isNested) {
+        submit(session, null);
       } else if (scope.isOpen()) {
-        submit(session);
+        boolean isTimed = request.waitMs > 0 && request.waitMs != LockRequest.FOREVER;
+        long deadline = isTimed ? begun + Math.max(request.waitMs, FIRST_RESPONSE_MS) : CallQueue.NO_DEADLINE;
+        client.cluster.places.take(begun, deadline, submission != null, scope, place -> handlePlace(session, place));
       }
     });
   }
 
-  private void submit(Session session) {
+  private void handlePlace(Session session, Places.Place place) {
+    boolean isStalled = place.stalledMs >= client.cluster.timeoutMs;
+    if (client.scope.isOpen() && session.isLive() && !isStalled) {
+      submit(session, place);
+      return;
+    }
+    place.free();
+    if (!isStalled) {
+      scope.after(0, this::next);
+    } else {
+      String message = "The Holdfast cluster is unavailable: earlier acquires of this client got no response in time";
+      fail(new UnavailableException(message, client.cluster.lastFailure));
+    }
+  }
+
+  /** The place is null for a nested call. */
+  private void submit(Session session, Places.Place place) {
     Owner joined = named == null && owner != null && owner.releasing == 0 ? owner : null;
     // An owner without other claims cannot be part of a cycle, so its timed wait needs no probe.
     isProbing = ownership == Ownership.HOLD && joined != null && joined.claims > 0 && claimWaitMs > 0;
     Claim submitted = new Claim(session, request.toString(), joined);
     Scope requests = scope.child();
     claim = submitted;
+    submission = new Submission(place);
+    acks = List.of();
     attempt = requests;
     session.claims.add(claim);
     session.waiters.add(claim);
@@ -150,6 +176,9 @@ final class Acquisition implements Recovery.Participant {
       }
     });
     if (!session.isLive()) {
+      if (place != null) {
+        place.free();
+      }
       claim.loss();
       return;
     }
@@ -158,7 +187,7 @@ final class Acquisition implements Recovery.Participant {
     if (isStandby && client.cluster.nodes.hasNewNode) {
       body.put("standby", true);
     }
-    session.addAcks(body);
+    acks = session.addAcks(body);
     Request post = Request.post("/v1/claims", body).session(session);
     if (named != null) {
       named.addOwner(request, body);
@@ -170,7 +199,7 @@ final class Acquisition implements Recovery.Participant {
       post.batchable("acquire", body);
     }
     sent = Clock.now();
-    client.cluster.send(post, attempt, this::handleResponse);
+    submission.send(session, post, attempt, this::handleResponse);
   }
 
   private void handleResponse(Response response) {
@@ -178,7 +207,8 @@ final class Acquisition implements Recovery.Participant {
       reportWait(response.body);
       claim.session.waiters.await(claim, response.body.number("revision"), attempt, last -> handleDecision(last, true));
     } else {
-      handleDecision(response, response.status == 0 || response.isRetried || response.hasCode("internal"));
+      boolean isInDoubt = response.isRetried && submission.mayHaveAppliedEarlier();
+      handleDecision(response, response.status == 0 || isInDoubt || response.hasCode("internal"));
     }
   }
 
@@ -245,7 +275,9 @@ final class Acquisition implements Recovery.Participant {
     Session session = claim.session;
     attempt.close();
     claim.forget();
-    if (mustRelease && named == null) {
+    if (!submission.mayHaveApplied()) {
+      session.restoreAcks(acks);
+    } else if (mustRelease && named == null) {
       claim.release();
     } else {
       session.recordFinal(response);
@@ -345,6 +377,13 @@ final class Acquisition implements Recovery.Participant {
     scope.finish(() -> {
       failure = error;
       if (claim == null) {
+        complete(null);
+        return;
+      }
+      if (!submission.mayHaveApplied()) {
+        claim.ended.complete(null);
+        claim.forget();
+        claim.session.restoreAcks(acks);
         complete(null);
         return;
       }

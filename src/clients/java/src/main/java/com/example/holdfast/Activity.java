@@ -24,6 +24,8 @@ final class Activity {
   private final Set<Entry> entries = new HashSet<>();
   /** The number of holds under which each thread works. */
   private final Map<Thread, Integer> working = new HashMap<>();
+  /** The same without leaders' terms. */
+  private final Map<Thread, Integer> holding = new HashMap<>();
   private final CountDownLatch stopping = new CountDownLatch(1);
   private boolean isClosed;
   /** Runs when the last entry ends. */
@@ -46,6 +48,8 @@ final class Activity {
 
   final class Entry {
     final Kind kind;
+    /** Its thread works under a hold that is not a leader's term. */
+    final boolean isInHold;
     /** Null unless a leader works under the hold. */
     volatile Term term;
 
@@ -66,6 +70,7 @@ final class Activity {
       this.kind = kind;
       this.thread = thread;
       isNested = kind != Kind.CAMPAIGN && isNested();
+      isInHold = isNested && holding.containsKey(Thread.currentThread());
       admitsNested = kind != Kind.HOLD || stopping.getCount() > 0;
     }
 
@@ -77,7 +82,7 @@ final class Activity {
         }
         isWorking = next != null && admitsNested && entries.contains(this);
         if (isWorking) {
-          working.merge(next, 1, Integer::sum);
+          beginWork(next);
         }
         thread = next;
       }
@@ -87,7 +92,7 @@ final class Activity {
       synchronized (Activity.this) {
         if (entries.contains(this)) {
           helpers.add(Thread.currentThread());
-          working.merge(Thread.currentThread(), 1, Integer::sum);
+          beginWork(Thread.currentThread());
         }
       }
     }
@@ -128,6 +133,20 @@ final class Activity {
       }
       if (last != null) {
         last.run();
+      }
+    }
+
+    private void beginWork(Thread worker) {
+      working.merge(worker, 1, Integer::sum);
+      if (kind != Kind.CAMPAIGN) {
+        holding.merge(worker, 1, Integer::sum);
+      }
+    }
+
+    private void endWork(Thread worker) {
+      working.computeIfPresent(worker, (key, count) -> count > 1 ? count - 1 : null);
+      if (kind != Kind.CAMPAIGN) {
+        holding.computeIfPresent(worker, (key, count) -> count > 1 ? count - 1 : null);
       }
     }
 
@@ -242,10 +261,6 @@ final class Activity {
       Threads.waitUninterruptibly(
           deadlineNanos, nanos -> TimeUnit.NANOSECONDS.timedWait(this, Math.min(nanos, POLL_NANOS)));
     }
-  }
-
-  private void endWork(Thread thread) {
-    working.computeIfPresent(thread, (key, count) -> count > 1 ? count - 1 : null);
   }
 
   private void dropUnattended() {

@@ -42,6 +42,7 @@ class Call {
   private boolean isRetried;
   /** Some endpoint has done more than refuse the connection. */
   private boolean hasListener;
+  private boolean isLastTry;
 
   Call(Cluster cluster, Request request, Scope parent, Consumer<Response> then) {
     this.cluster = cluster;
@@ -53,9 +54,10 @@ class Call {
   }
 
   void start() {
-    scope.after(timeoutMs + request.heldMs, this::handleTimeout);
+    Places.Place place = request.submission == null ? null : request.submission.place;
+    scope.after(timeoutMs + request.heldMs - (place == null ? 0 : place.stalledMs), this::handleTimeout);
     if (request.operation != null) {
-      cluster.queue.addBatchable(this);
+      cluster.dispatcher.addBatchable(this);
     } else {
       enqueue();
     }
@@ -91,6 +93,15 @@ class Call {
     tried.add(attempt.address);
     open.removeIf(each -> !each.scope.isOpen());
     open.add(attempt);
+    if (request.submission != null) {
+      request.submission.recordSent();
+    }
+  }
+
+  /** Makes the try in flight the last one. Returns false if there is none. */
+  boolean stopRetrying() {
+    isLastTry = true;
+    return open.stream().anyMatch(each -> each.awaited.isOpen());
   }
 
   boolean mayResend() {
@@ -106,19 +117,31 @@ class Call {
   /** Sends the request on its own, after a batch that did not decide it. */
   void retryAlone() {
     isRetried = true;
-    enqueue();
+    if (isLastTry) {
+      giveUp();
+    } else {
+      enqueue();
+    }
   }
 
   void handle(Address address, Response response) {
     isRetried |= response.isRetried;
-    if (response.reason().equals("version") && Clock.now() - begun < Math.min(timeoutMs - RETRY_MS, 5_000)) {
+    if (request.submission != null && response.isRetried) {
+      request.submission.recordSent();
+    }
+    if (request.submission != null && response.hasCode("overloaded")) {
+      request.submission.recordOverloaded();
+    }
+    if (isLastTry && response.verdict != Verdict.FINAL) {
+      giveUp();
+    } else if (response.reason().equals("version") && !isLastTry && Clock.now() - begun < Math.min(timeoutMs - RETRY_MS, 5_000)) {
       target = address;
       scope.after(RETRY_MS, this::enqueue); // A new cluster rejects newer fields until all members have reported.
     } else if (lacksLeader(response)) {
       seekLeader(address, response);
     } else if (response.verdict == Verdict.FINAL) {
       if (request.isQueued()) {
-        cluster.queue.servedAt = Clock.now();
+        cluster.dispatcher.servedAt = Clock.now();
       }
       response.isRetried = isRetried;
       finish(response);
@@ -169,7 +192,7 @@ class Call {
 
   private void enqueue() {
     if (request.isQueued()) {
-      cluster.queue.add(this);
+      cluster.dispatcher.add(this);
     } else {
       attempt(() -> {});
     }
@@ -242,8 +265,8 @@ class Call {
     long pauseMs = pauseMsAfter(response, !tried.containsAll(nodes.table.candidates(request.isRenewal)));
     pauses += pauseMs > 0 ? 1 : 0;
     // The node may only be slow, and a request for each operation of a batch would then add to the load.
-    boolean isBatchable = response.isAbandoned && request.operation != null;
-    scope.after(pauseMs, isBatchable ? () -> cluster.queue.addBatchable(this) : this::enqueue);
+    boolean isBatchable = (response.isAbandoned || response.hasCode("overloaded")) && request.operation != null;
+    scope.after(pauseMs, isBatchable ? () -> cluster.dispatcher.addBatchable(this) : this::enqueue);
   }
 
   /**
@@ -259,7 +282,7 @@ class Call {
 
   private void handleTimeout() {
     // Time in the queue counts only while no other request completes.
-    long leftMs = cluster.queue.servedAt + timeoutMs - Clock.now();
+    long leftMs = cluster.dispatcher.servedAt + timeoutMs - Clock.now();
     if (request.isQueued() && request.timeoutMs == 0 && failure == null && leftMs > 0) {
       scope.after(leftMs, this::handleTimeout);
       return;

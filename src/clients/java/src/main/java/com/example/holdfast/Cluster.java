@@ -18,7 +18,8 @@ final class Cluster {
   /** The application set the timeout, perhaps because the nodes start together with it. */
   final boolean hasOwnTimeout;
   FailoverWatch failover;
-  CallQueue queue;
+  Dispatcher dispatcher;
+  Places places;
   /** The lifetime of queries and failover polls. */
   Scope background;
   /** The latest failed attempt of any call, except for refused connections, and its time. */
@@ -36,13 +37,14 @@ final class Cluster {
     discovery = new Discovery(this);
     failover = new FailoverWatch(this);
     idCheck = new ClusterIdCheck(this);
-    queue = new CallQueue(this);
+    dispatcher = new Dispatcher(this);
+    places = new Places(this);
     threads.recovery.add(this::reset);
   }
 
   /** Closes the connections that outlive calls. */
   void close() {
-    queue.scope.close();
+    dispatcher.scope.close();
     background.close();
     background = new Scope(threads); // Requests can still be sent.
     transport.close();
@@ -79,7 +81,8 @@ final class Cluster {
     transport.reset();
     background.prune();
     failover = new FailoverWatch(this);
-    queue = new CallQueue(this);
+    dispatcher = new Dispatcher(this);
+    places = new Places(this);
     threads.callBack(() -> Threads.log(Level.ERROR, "The Holdfast client ends its session after an error", why));
   }
 }

@@ -75,13 +75,13 @@ final class Connection {
   }
 
   /** A timeout of 0 means none. */
-  void open(Origin origin, SSLContext tls, int connectTimeoutMs) throws IOException {
+  void open(Origin origin, SSLContext tls, int connectTimeoutMs, boolean isRenewal) throws IOException {
     socket.setTcpNoDelay(true);
     InetSocketAddress target = new InetSocketAddress(address, origin.port);
     connectingSince = Clock.now();
     socket.connect(target, connectTimeoutMs);
     connectingSince = Long.MAX_VALUE;
-    Socket stream = origin.isTls ? handshake(origin, tls) : socket;
+    Socket stream = origin.isTls ? handshake(origin, tls, isRenewal) : socket;
     reader = new HttpReader(stream.getInputStream());
     out = stream.getOutputStream();
   }
@@ -103,7 +103,7 @@ final class Connection {
     }
   }
 
-  private Socket handshake(Origin origin, SSLContext tls) throws IOException {
+  private Socket handshake(Origin origin, SSLContext tls, boolean isRenewal) throws IOException {
     String name = origin.host.replaceFirst("\\.$", "");
     SSLSocket secured = (SSLSocket) tls.getSocketFactory().createSocket(socket, name, origin.port, true);
     boolean canJdkVerify = !name.contains("_");
@@ -113,6 +113,9 @@ final class Connection {
       // By default, the JDK sends no name without a dot. SNIHostName would reject an underscore.
       byte[] encoded = name.getBytes(ISO_8859_1);
       parameters.setServerNames(List.of(new SNIServerName(StandardConstants.SNI_HOST_NAME, encoded) {}));
+    }
+    if (isRenewal) { // A node starts such a handshake ahead of those of new clients.
+      parameters.setApplicationProtocols(new String[] {"http/1.1", "holdfast-renewal"});
     }
     secured.setSSLParameters(parameters);
     try {

@@ -6,7 +6,7 @@ import javax.net.ssl.SSLContext;
 
 /** The idle connections to one origin, and what is needed to open more. Thread-safe. */
 final class ConnectionPool {
-  /** Enough for the requests that the {@link CallQueue} allows in flight. */
+  /** Enough for the requests that the {@link Dispatcher} allows in flight. */
   private static final int IDLE_MAX = 24;
   /** Shorter than the idle limits of common load balancers, which drop connections silently. */
   private static final long IDLE_MS = 50_000;

@@ -119,7 +119,7 @@ final class Exchange {
       attach(connection);
       pool.resolver.recordAttempt(connection.address);
       try {
-        connection.open(pool.origin, pool.tls, i + 1 < addresses.size() ? NEXT_ADDRESS_MS : 0);
+        connection.open(pool.origin, pool.tls, i + 1 < addresses.size() ? NEXT_ADDRESS_MS : 0, request.isRenewal);
         return connection;
       } catch (IOException e) {
         // A refused connection is the least informative failure.

@@ -30,6 +30,8 @@ final class Request {
   boolean needsLeader;
   /** Its form in a batch, or null. */
   Map<String, Object> operation;
+  /** Set for an acquire. */
+  Submission submission;
 
   Request(String method, String path, Map<String, ?> body) {
     this.method = method;
@@ -112,14 +114,16 @@ final class Request {
     return this;
   }
 
-  /** Returns true if the request frees something, and so must not queue behind acquires. */
-  boolean isRelease() {
-    return method.equals("DELETE");
+  Dispatcher.Lane lane() {
+    if (submission != null) {
+      return submission.place == null ? Dispatcher.Lane.NESTED : Dispatcher.Lane.ORDINARY;
+    }
+    return identity != null || method.equals("DELETE") ? Dispatcher.Lane.RESERVED : Dispatcher.Lane.ORDINARY;
   }
 
-  /** Returns true if the request counts toward the limits of the {@link CallQueue}. */
+  /** Returns true if the request counts toward the limits of the {@link Dispatcher}. */
   boolean isQueued() {
-    return heldMs == 0 && !isDirect && !isRenewal;
+    return heldMs == 0 && !isDirect && !isRenewal && !path.equals("/v1/sessions");
   }
 
   /** Returns true if the client sends the request on its own. */

@@ -85,12 +85,19 @@ final class Session {
   }
 
   /** A cluster that has never sent an ack gets no field, which nodes before 0.5.0 would reject. */
-  void addAcks(Map<String, Object> body) {
-    List<Long> taken = acks.subList(Math.max(0, acks.size() - ACKS_MAX), acks.size());
+  List<Long> addAcks(Map<String, Object> body) {
+    List<Long> newest = acks.subList(Math.max(0, acks.size() - ACKS_MAX), acks.size());
+    List<Long> taken = List.copyOf(newest);
     if (!taken.isEmpty()) {
-      body.put("acks", List.copyOf(taken));
-      taken.clear();
+      body.put("acks", taken);
+      newest.clear();
     }
+    return taken;
+  }
+
+  /** Takes back those of a request that no node has applied. */
+  void restoreAcks(List<Long> taken) {
+    acks.addAll(taken);
   }
 
   /** Returns why the session cannot be relied on, or null. Safe on any thread. */

@@ -10,6 +10,7 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.Collections;
+import java.util.HashMap;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
@@ -30,6 +31,7 @@ public final class RulesTest {
       rule("retries/permanent", given -> Map.of("isPermanent", Verdict.isPermanent(responseOf(given)))),
       rule("retries/limits", RulesTest::limits),
       rule("addresses/table", RulesTest::table),
+      rule("call-queue/queue", RulesTest::queue),
       rule("resends/request", RulesTest::resend),
       rule("resends/quiet", RulesTest::quiet),
       rule("resends/rotation", RulesTest::rotation),
@@ -105,6 +107,34 @@ public final class RulesTest {
   private static Map<String, ?> backoff(Json given) {
     int pauses = (int) given.number("pauses");
     return Map.of("pauseMs", Backoff.pauseMs(pauses, given.number("ceilingMs"), given.number("retryAfterMs")));
+  }
+
+  private static Map<String, ?> queue(Json given) {
+    CallQueue<CallQueue.Entry> queue = new CallQueue<>();
+    Map<String, CallQueue.Entry> calls = new HashMap<>();
+    Map<CallQueue.Entry, String> ids = new HashMap<>();
+    List<String> chosen = new ArrayList<>();
+    for (Json step : given.list("steps")) {
+      long now = step.number("atMs");
+      long deadline = step.has("deadlineMs") ? step.number("deadlineMs") : CallQueue.NO_DEADLINE;
+      CallQueue.Entry call = calls.computeIfAbsent(step.string("id"), id -> new CallQueue.Entry(now, deadline));
+      ids.put(call, step.string("id"));
+      Map<String, Runnable> actions = Map.of(
+          "add", () -> queue.add(call, step.isTrue("isRetry")),
+          "next", () -> chosen.add(ids.get(queue.next(now))),
+          "fill", () -> {
+            queue.add(new CallQueue.Entry(now, deadline), false);
+            queue.next(now);
+          },
+          "free", queue::free,
+          "response", queue::recordResponse,
+          "overload", queue::recordOverload,
+          "give-up", () -> queue.recordGiveUp(call, now));
+      for (int i = 0; i < Math.max(1, step.number("times")); i++) {
+        actions.get(step.string("do")).run();
+      }
+    }
+    return Map.of("chosen", chosen, "places", queue.places());
   }
 
   private static Map<String, ?> table(Json given) {

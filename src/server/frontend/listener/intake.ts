@@ -1,0 +1,175 @@
+/**
+ * Decides when the event loop accepts connections and starts TLS handshakes. A new client costs more CPU time than
+ * several requests, and needs several requests before it has a lock. A node that starts more clients than it can
+ * finish therefore finishes none. See docs/internals/overload.md.
+ *
+ *     kernel's accept queue ─▶ accept slice ─▶ waiting handshakes ─▶ TLS ─▶ open a session
+ *                                                      ▲───── slow down ─────────┘
+ */
+import { LinkedList, type ListNode } from "../../../base/linked-list.ts";
+
+/** Node.js accepts one connection per event loop iteration, so an accept slice keeps the iterations short. */
+const acceptSliceMs = 50;
+/** Each blocks the event loop for a millisecond or more. */
+const handshakesPerIteration = 4;
+/** While a request to open a session has been pending for this long, handshakes start only at the floor. */
+const slowOpeningMs = 300;
+/** The longest pause between new clients' handshakes. A holder of an older release looks like one of them. */
+const floorPauseMs = 200;
+/** A backlog that lasts longer is not a burst. Its oldest clients are about to give up, so the newest go first. */
+const burstMs = 5_000;
+/** Newest first applies only to a handshake that has waited for less than this. */
+const freshMs = 1_000;
+const waitMsMax = 30_000;
+export const waitingHandshakesMax = 8_192;
+
+export interface IntakeHost {
+  /** Monotonic time. */
+  nowMs(): number;
+  /** Runs `run` at the end of the current event loop iteration. */
+  afterTurn(run: () => void): void;
+  /** Returns a function that cancels the timer. */
+  after(ms: number, run: () => void): () => void;
+  /** The current term, or undefined while there is no leader. */
+  leaderTerm(): number | undefined;
+}
+
+/** At most one of the methods is called. */
+export interface Handshake {
+  /** The client says that it connects for a keepalive. It is not authenticated, so it must not starve the others. */
+  readonly isRenewal: boolean;
+  start(): void;
+  drop(): void;
+}
+
+interface Waiting {
+  readonly handshake: Handshake;
+  readonly sinceMs: number;
+  /** The value of `#turns` when it was added. */
+  readonly turn: number;
+  node?: ListNode<Waiting>;
+}
+
+export class Intake {
+  readonly #host: IntakeHost;
+  readonly #renewals = new LinkedList<Waiting>();
+  /** The other handshakes. */
+  readonly #waiting = new LinkedList<Waiting>();
+  /** The pending requests to open a session. */
+  readonly #openings = new LinkedList<{ readonly sinceMs: number; readonly term: number }>();
+  #backlogSinceMs = 0;
+  #startedAtMs = Number.NEGATIVE_INFINITY;
+  #acceptingSinceMs: number | undefined;
+  #hasAccepted = false;
+  /** True for the iteration after an accept slice, which belongs to handshakes and requests. */
+  #isYielding = false;
+  #isScheduled = false;
+  #cancelPause: (() => void) | undefined;
+  #turns = 0;
+
+  constructor(host: IntakeHost) {
+    this.#host = host;
+  }
+
+  /** True during an accept slice, in which only urgent requests may run. */
+  get isAccepting(): boolean {
+    return this.#acceptingSinceMs !== undefined;
+  }
+
+  /** Must be called for each new connection. */
+  recordAccepted(): void {
+    this.#hasAccepted = true;
+    if (!this.#isYielding) this.#acceptingSinceMs ??= this.#host.nowMs();
+    this.#schedule();
+  }
+
+  /** Queues a handshake. Returns a function that removes it, for a client that has closed its connection. */
+  add(handshake: Handshake): () => void {
+    const waiting: Waiting = { handshake, sinceMs: this.#host.nowMs(), turn: this.#turns };
+    const list = this.#listOf(handshake);
+    if (this.#waiting.size === 0) this.#backlogSinceMs = waiting.sinceMs;
+    waiting.node = list.add(waiting);
+    if (list.size > waitingHandshakesMax) this.#take(list.oldest)?.drop();
+    this.#schedule();
+    return () => void this.#take(waiting);
+  }
+
+  /** Counts a request to open a session until the returned function is called. That function is idempotent. */
+  trackOpening(): () => void {
+    const term = this.#host.leaderTerm();
+    if (term === undefined) return () => undefined;
+    const node = this.#openings.add({ sinceMs: this.#host.nowMs(), term });
+    return () => {
+      if (!node.isRemoved) this.#openings.remove(node);
+      if (this.#cancelPause !== undefined && !this.#isBehind(this.#host.nowMs())) this.#schedule();
+    };
+  }
+
+  #schedule(): void {
+    if (this.#isScheduled) return;
+    this.#isScheduled = true;
+    this.#host.afterTurn(() => this.#next());
+  }
+
+  #next(): void {
+    const nowMs = this.#host.nowMs();
+    const continues = this.#hasAccepted && nowMs - (this.#acceptingSinceMs ?? -Infinity) < acceptSliceMs;
+    this.#isYielding = this.isAccepting && !continues;
+    if (!continues) this.#acceptingSinceMs = undefined;
+    this.#isScheduled = this.#hasAccepted = false;
+    this.#turns++;
+    if (!continues) this.#startHandshakes(nowMs);
+    if (continues || this.#isYielding) this.#schedule();
+  }
+
+  #startHandshakes(nowMs: number): void {
+    this.#cancelPause?.();
+    this.#cancelPause = undefined;
+    for (const list of [this.#renewals, this.#waiting])
+      while (nowMs - (list.oldest?.sinceMs ?? nowMs) > waitMsMax) this.#take(list.oldest)?.drop();
+    const floorInMs = this.#startedAtMs + floorPauseMs - nowMs;
+    const isPaused = floorInMs > 0 && (this.#renewals.size > 0 || this.#isBehind(nowMs));
+    for (let started = 0; started < handshakesPerIteration; started++) {
+      const newcomer = isPaused ? undefined : this.#choose(nowMs);
+      const { oldest } = this.#renewals;
+      if (newcomer !== undefined) this.#startedAtMs = nowMs;
+      this.#take(newcomer ?? (oldest !== undefined && this.#isReady(oldest) ? oldest : undefined))?.start();
+    }
+    if (this.#renewals.size > 0 || (this.#waiting.size > 0 && !isPaused)) this.#schedule();
+    else if (this.#waiting.size === 0) return;
+    else this.#cancelPause = this.#host.after(this.#isBehind(nowMs) ? floorInMs : 0, () => this.#schedule());
+  }
+
+  /** Requests from before an election have waited for the leader, and not for CPU time. */
+  #isBehind(nowMs: number): boolean {
+    const term = this.#host.leaderTerm();
+    while (this.#openings.size > 0 && this.#openings.oldest?.term !== term) this.#openings.removeOldest();
+    return nowMs - (this.#openings.oldest?.sinceMs ?? nowMs) > slowOpeningMs;
+  }
+
+  /**
+   * A handshake waits for a whole iteration, in which its client's close may be read. After a stall, the accept
+   * queue is full of closed connections, and their handshakes would delay the clients' retries.
+   */
+  #isReady({ turn }: Waiting): boolean {
+    return this.#turns - turn > 1;
+  }
+
+  #choose(nowMs: number): Waiting | undefined {
+    let newest = this.#waiting.newest;
+    while (newest !== undefined && !this.#isReady(newest)) newest = newest.node?.older?.item;
+    if (newest === undefined) return undefined;
+    const isLasting = nowMs - this.#backlogSinceMs > burstMs && nowMs - newest.sinceMs < freshMs;
+    return isLasting ? newest : this.#waiting.oldest;
+  }
+
+  #take(waiting: Waiting | undefined): Handshake | undefined {
+    if (waiting?.node === undefined || waiting.node.isRemoved) return undefined;
+    this.#listOf(waiting.handshake).remove(waiting.node);
+    return waiting.handshake;
+  }
+
+  #listOf({ isRenewal }: Handshake): LinkedList<Waiting> {
+    return isRenewal ? this.#renewals : this.#waiting;
+  }
+}
