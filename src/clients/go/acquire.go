@@ -16,8 +16,9 @@ const claimWaitMax = 24 * time.Hour
 // Lock waits until the lock is held. If ctx ends first, the client leaves the queue, and the error names the holder and wraps ctx.Err().
 // Once Lock has returned, ctx has no effect on the lock.
 //
-// Locks are not reentrant. If ctx derives from Lock.Context, a wait that could never succeed fails with ErrDeadlock. Otherwise, as with
-// sync.Mutex, a goroutine that acquires the same lock twice waits for itself.
+// Locks are not reentrant. If ctx derives from Lock.Context, a wait that could never succeed fails with ErrDeadlock, and a shared lock that
+// is nested in a shared hold of the same lock skips the queue. Otherwise, as with sync.Mutex, a goroutine that acquires the same lock twice
+// waits for itself.
 func (c *Client) Lock(ctx context.Context, name string, options ...LockOption) (*Lock, error) {
 	return c.acquire(ctx, []Resource{{Name: name}}, claimWaitMax, options)
 }
@@ -151,9 +152,9 @@ func (a *acquisition) failure(ctx context.Context, err error) error {
 }
 
 // withdraw ends the claim in the background, and waits briefly for that: the process may exit next, and the lock would then go to it.
-func (a *acquisition) withdraw(l *Lock) {
+func (a *acquisition) withdraw(ctx context.Context, l *Lock) {
 	timeout := 100 * time.Millisecond
-	if a.blocked != nil { // The claim is known to be queued.
+	if a.blocked != nil && ctx.Err() != context.DeadlineExceeded { // The claim is known to be queued, and the caller has time.
 		timeout = time.Second
 	}
 	done := make(chan struct{})
@@ -189,6 +190,9 @@ func (a *acquisition) attempt(ctx context.Context, s *session, p *place) (*Lock,
 		r.operation = "acquire"
 		body["owner"], body["onDisconnect"] = l.owner.id, "keep"
 	}
+	if l.outer != nil && body["beside"] == nil {
+		body["beside"] = l.outer.claim
+	}
 	s.addAcks(body)
 	sent := a.client.clock.now()
 	last, err := s.request(ctx, r)
@@ -215,7 +219,7 @@ func (a *acquisition) attempt(ctx context.Context, s *session, p *place) (*Lock,
 		s.disown(l)
 		s.recordFinal(last.claimView)
 	} else {
-		a.withdraw(l)
+		a.withdraw(ctx, l)
 	}
 	if err == nil {
 		if last.Reason == "max-hold" {

@@ -316,3 +316,34 @@ func TestSecuredWithTLSConfigAndSignedSequencers(t *testing.T) {
 		}
 	}
 }
+
+func TestANestedSharedLockSkipsAWaitingWriter(t *testing.T) {
+	t.Parallel()
+	client, other := newClient(t, Options{}), newClient(t, Options{})
+	outer := mustLock(t, client, "nested/a", Shared())
+	ctx := outer.Context(background)
+	readInEveryForm := func() {
+		tried, err := client.TryLock(ctx, "nested/a", Shared())
+		check(t, err)
+		several, err := client.LockAll(ctx, []Resource{{Name: "nested/a", Shared: true}, {Name: "nested/c"}})
+		check(t, err)
+		check(t, tried.Unlock(), several.Unlock(), client.WithLock(ctx, "nested/a", func(ctx context.Context, _ *Lock) error {
+			return client.WithLock(ctx, "nested/a", func(context.Context, *Lock) error { return nil }, Shared())
+		}, Shared()))
+	}
+	readInEveryForm()
+	b := mustLock(t, other, "nested/b")
+	writer := lockLater(b.Context(background), other, "nested/a")
+	awaitQueue(t, "nested/a", 1)
+
+	readInEveryForm()
+	if _, err := client.TryLock(background, "nested/a", Shared()); !errors.Is(err, ErrLocked) {
+		t.Errorf("a call that is not nested: %v", err)
+	}
+	inner, err := client.Lock(ctx, "nested/a", Shared())
+	check(t, err)
+	if _, err := client.Lock(inner.Context(ctx), "nested/b"); !errors.Is(err, ErrDeadlock) {
+		t.Errorf("a cycle through the outer hold: %v", err)
+	}
+	check(t, inner.Unlock(), outer.Unlock(), <-writer)
+}

@@ -22,6 +22,7 @@ type Lock struct {
 	spec        *claimSpec
 	session     *session
 	owner       *owner
+	outer       *Lock                // An enclosing hold that shares one of its locks, or nil.
 	term        *term                // Nil unless the lock is a leader's.
 	guard       atomic.Pointer[Lock] // While set, losing that lock loses this one. See once.
 	decided     chan claimView       // From the session's poll. An empty view means that the claim must be fetched.

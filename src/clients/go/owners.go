@@ -67,7 +67,7 @@ func (s *session) ownerAmong(held []*Lock) *owner {
 	var innermost *owner
 	covered := map[*owner]int{}
 	for _, l := range held {
-		if l.session == s && l.ctx.Err() == nil {
+		if l.session == s && l.ctx.Err() == nil && !l.isCoveredByOuter() {
 			innermost = l.owner
 			covered[l.owner]++
 		}
@@ -76,6 +76,29 @@ func (s *session) ownerAmong(held []*Lock) *owner {
 		return nil
 	}
 	return innermost
+}
+
+// sharerAmong returns the innermost of these locks that shares one of the shared resources, or nil. A claim that is nested in it must not
+// queue behind a writer, which is waiting for that lock.
+func (s *session) sharerAmong(held []*Lock, resources []Resource) *Lock {
+	for i := len(held) - 1; i >= 0 && !s.client.isNamed(); i-- {
+		if l := held[i]; l.session == s && l.ctx.Err() == nil && slices.ContainsFunc(resources, l.shares) {
+			return l
+		}
+	}
+	return nil
+}
+
+func (l *Lock) shares(r Resource) bool {
+	granted := l.granted()
+	i := indexOf(granted, r.Name)
+	return r.Shared && i >= 0 && granted[i].Mode == "shared"
+}
+
+// isCoveredByOuter reports whether the lock adds nothing to an enclosing one. Calls inside it then keep that one's owner, so that the cluster
+// still sees their cycles.
+func (l *Lock) isCoveredByOuter() bool {
+	return l.outer != nil && !slices.ContainsFunc(l.spec.resources, func(r Resource) bool { return !l.outer.shares(r) })
 }
 
 // disown records that the claim has ended in the cluster.

@@ -101,6 +101,8 @@ var rules = map[string]rule{
 	"addresses/table":  ruleOf(runTable),
 	"call-queue/queue": ruleOf(runQueue),
 
+	"names/encode": ruleOf(func(given struct{ Text string }) object { return object{"name": NameOf(given.Text)} }),
+
 	"resends/request": ruleOf(func(given struct {
 		Method, Path string
 		Body         object

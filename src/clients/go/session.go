@@ -109,7 +109,8 @@ func (s *session) register(ctx context.Context, a *acquisition) *Lock {
 	if l.claim = fmt.Sprintf("%s_%d", s.ref, s.claims); s.client.isNamed() {
 		l.claim = newID()
 	}
-	if l.owner = s.ownerAmong(held); l.owner == nil || a.isDetached {
+	l.outer = s.sharerAmong(held, a.resources)
+	if l.owner = s.ownerAmong(held); l.owner == nil || l.outer != nil || a.isDetached {
 		l.owner = &owner{id: l.claim}
 	}
 	l.owner.claims++

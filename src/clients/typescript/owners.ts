@@ -40,9 +40,10 @@ export function enclosingOwner({ enclosing }: ClientCall): ClientOwner | undefin
  * Returns the first of `names` that an enclosing callback holds, in any mode. The mode is ignored because the
  * cluster would let an owner with a shared hold wait for an exclusive hold on the same lock, which would
  * deadlock. A hold from `lock()` counts as its callback's, because the caller may be the code that holds it.
+ * That does not matter to `tryLock`.
  */
-export function heldAlready({ enclosing }: ClientCall, names: readonly string[]): string | undefined {
-  const holds = enclosing.flatMap(({ hold, openHolds = [] }) => [hold, ...openHolds]);
+export function heldAlready({ enclosing, isTry }: ClientCall, names: readonly string[]): string | undefined {
+  const holds = enclosing.flatMap(({ hold, openHolds = [] }) => (isTry ? [hold] : [hold, ...openHolds]));
   return names.find((name) =>
     holds.some((hold) => hold?.names.includes(trimName(name)) === true && hold.isHeld),
   );

@@ -56,6 +56,7 @@ import {
 } from "../../../src/clients/typescript/transport/elapsed.ts";
 import { machineHost } from "../../../src/clients/typescript/transport/host.ts";
 import { NotRecordedError } from "../../../src/clients/typescript/values/errors.ts";
+import { nameOf } from "../../../src/clients/typescript/values/name-of.ts";
 import { root } from "../../support/root.ts";
 
 interface Case {
@@ -126,7 +127,10 @@ const rules: Readonly<Record<string, (given: never) => object>> = {
   "responses/classify"(given: GivenResponse) {
     const result = classified(given);
     const base = given.hasPrefix === true ? `${origin}/prefix` : origin;
-    return { verdict: isNoRoute(base, result) ? "no-route" : nameOf(result), needsToken: needsToken(result) };
+    return {
+      verdict: isNoRoute(base, result) ? "no-route" : verdictOf(result),
+      needsToken: needsToken(result),
+    };
   },
 
   "retries/backoff": (given: Backoff) => ({ pauseMs: backoffMs(given) }),
@@ -158,6 +162,8 @@ const rules: Readonly<Record<string, (given: never) => object>> = {
       ),
     };
   },
+  "names/encode": ({ text }: { text: string }) => ({ name: nameOf(text) }),
+
   "resends/limits": () => ({ resendAfterMs, openTriesMax }),
 
   "call-queue/queue"({ steps }: { steps: QueueStep[] }) {
@@ -306,7 +312,7 @@ function classified({
   return classify(origin, { status, headers, text }, clusterId);
 }
 
-function nameOf(result: TryResult): string {
+function verdictOf(result: TryResult): string {
   if (result.kind !== "failure") return result.kind === "response" ? "final" : "redirect";
   if (result.failure.code === otherClusterCode) return "other-cluster";
   return result.node === undefined ? "not-node" : "retryable";

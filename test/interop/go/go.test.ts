@@ -25,11 +25,11 @@ function blocksOf(language: string): readonly string[] {
   return parts.map((part) => part.split("```")[0] ?? "");
 }
 
-/** Installs the client into an empty project, and runs the manual's first program. */
+/** Installs the client into an empty project, and runs the manual's complete program. */
 function runExample(name: string, install: string, more: Readonly<Record<string, string>>): Promise<unknown> {
   const cwd = join(cluster.directory, name);
   mkdirSync(cwd);
-  writeFileSync(join(cwd, "main.go"), blocksOf("go")[0] ?? "");
+  writeFileSync(join(cwd, "main.go"), blocksOf("go").find((code) => code.startsWith("package main")) ?? "");
   const environment = { ...goEnvironment, HOLDFAST_ENDPOINTS: cluster.urls.join(), ...more };
   return startFile("sh", ["-ec", `go mod init nightly\n${install}go run .`], { environment, cwd }).ended;
 }

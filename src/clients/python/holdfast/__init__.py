@@ -11,11 +11,12 @@
 from ._changes import Holder, Leader
 from ._client import Holdfast
 from ._concurrency import AwaitableEvent
-from ._errors import HoldfastError, LockLost, NotAcquired, NotRecorded
+from ._errors import HoldfastError, LockLost, NotAcquired, NotRecorded, Unavailable
 from ._events import CallEvent, FailedWait, LockEvent, SessionState
 from ._health import Health
 from ._hold import Hold, Revocation
 from ._lock import Lock as Lock
+from ._names import name_of
 from ._once import OnceResult, Schedule
 from ._version import __version__ as __version__
 
@@ -38,4 +39,6 @@ __all__ = [
     "Revocation",
     "Schedule",
     "SessionState",
+    "Unavailable",
+    "name_of",
 ]

@@ -12,7 +12,7 @@ import time
 import uuid
 from typing import Generator, NamedTuple, Optional, Tuple
 
-from ._arguments import Target, lock_path, name_of, trim
+from ._arguments import Limits, Target, lock_path, resource_name, trim
 from ._attempt import Attempt
 from ._claims import POLL_SECONDS, Claim
 from ._clock import now
@@ -21,6 +21,7 @@ from ._errors import (
     HoldfastError,
     Json,
     NotAcquired,
+    Unavailable,
     expect_success,
     lost_earlier_error,
     lost_error,
@@ -38,6 +39,7 @@ _BUSY_SECONDS = 0.5
 _ELAPSED_SECONDS = 0.1
 _UNSUPPORTED_SECONDS = 5.0
 _GIVE_UP_SECONDS = 2.0
+_GRACE_SECONDS = 0.1  # For the cluster's own response to the end of the wait.
 # The claim of a nested `holdfast run`, which covers only the processes inside that command.
 _SCOPED_PREFIX = "run_"
 
@@ -68,7 +70,7 @@ class Acquisition:
         self,
         runtime: Runtime,
         target: Target,
-        wait: float | None,
+        limits: Limits,
         owner: str | None,
         is_own: bool,
         is_nested: bool,
@@ -78,13 +80,15 @@ class Acquisition:
         self.owner = owner
         self._runtime, self._target, self._is_own = runtime, target, is_own
         self._started = time.monotonic()
-        self._deadline = math.inf if wait is None else self._started + wait
+        wait_end, end = (math.inf if each is None else self._started + each for each in limits)
+        # The cluster normally ends the wait by the call's deadline, and names the blocking claims.
+        self._deadline, self.gives_up_at = min(wait_end, end), end + _GRACE_SECONDS
         self._wait_max = _WAIT_SECONDS_MAX
         self._latest_since: int | None = None
         self._current: tuple[Session, Claim] | None = None  # The claim that may be queued or held.
         # A nested call must not wait behind acquires that may need its hold's release.
         self._place = (
-            None if is_nested else Place(runtime.places, self._started, self._deadline + runtime.timeout)
+            None if is_nested else Place(runtime.places, self._started, min(wait_end + runtime.timeout, end))
         )
         self._submission: Submission | None = None  # Of the current claim, unless that was adopted.
         self._is_cancelled = self._is_stepping = False
@@ -191,7 +195,7 @@ class Acquisition:
         yield Pause(taken, None, is_for_place=True)
         if place.stalled >= self._runtime.timeout or time.monotonic() >= place.deadline:
             self._free_place(False)
-            raise HoldfastError("unavailable", "earlier acquires of this client got no response in time")
+            raise Unavailable("unavailable", "earlier acquires of this client got no response in time")
 
     def _free_place(self, is_served: bool) -> None:
         if self._place is not None:
@@ -329,7 +333,7 @@ class Acquisition:
         view = problem["claim"]
         if view["claimId"] in session.elapsed:
             return False
-        held = {name_of(each) for each in view["resources"]}
+        held = {resource_name(each) for each in view["resources"]}
         if not all(name in held or trim(name) in held for name in self._target.names):
             raise rejection_error(problem)
         self._submission = None

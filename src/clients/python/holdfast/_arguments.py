@@ -50,11 +50,26 @@ class Target(NamedTuple):
             self._exclusive()
         )
 
+    @property
+    def shared_locks(self) -> frozenset[str]:
+        return self.lock_names - self._exclusive()
+
     def _exclusive(self) -> set[str]:
         resources = self.fields.get("resources") or [
             {**self.fields, "lock": name} for name in self.lock_names
         ]
         return {trim(each["lock"]) for each in resources if "lock" in each and each.get("mode") != "shared"}
+
+
+class Limits(NamedTuple):
+    """How long a call may take, in seconds. None means no limit."""
+
+    wait: float | None  # For the lock, once a node has queued the claim.
+    deadline: float | None = None  # For the whole acquisition.
+
+    def after(self, elapsed: float) -> Limits:
+        wait, deadline = (None if each is None else max(0, each - elapsed) for each in self)
+        return Limits(wait, deadline)
 
 
 def lock_target(name: str | Iterable[Resource], shared: bool, fields: Json) -> Target:
@@ -74,7 +89,7 @@ def lock_target(name: str | Iterable[Resource], shared: bool, fields: Json) -> T
     resources = list(unique.values())
     locks = frozenset(trim(each["lock"]) for each in resources if "lock" in each)
     fields = without_none({**fields, "resources": resources})
-    return Target("/v1/claims", fields, [name_of(each) for each in resources], locks)
+    return Target("/v1/claims", fields, [resource_name(each) for each in resources], locks)
 
 
 def semaphore_target(name: str, fields: Json) -> Target:
@@ -93,7 +108,7 @@ def _parse_resource(resource: Resource, mode: str) -> Json:
     }
 
 
-def name_of(resource: Json) -> str:
+def resource_name(resource: Json) -> str:
     return str(resource.get("lock") or resource.get("semaphore", ""))
 
 

@@ -19,7 +19,7 @@ from ._classify import Reply, Unusable, Verdict
 from ._concurrency import Job, run_in_thread, wait_in_slices
 from ._discovery import Discovery
 from ._endpoints import DEV_ENDPOINTS, explain_failure, lacks_tls, origin_of
-from ._errors import HoldfastError
+from ._errors import HoldfastError, Unavailable
 from ._failover import FailoverWatch
 from ._http import Request
 from ._identity import REPLACED, Cluster
@@ -264,7 +264,8 @@ class Call:
             text = f"no node is responding ({reason}); tried: {', '.join(known)}"
             if set(known).issubset(DEV_ENDPOINTS):
                 text += ". Start a cluster with `holdfast dev`, or list its nodes in HOLDFAST_ENDPOINTS"
-            raise HoldfastError("unavailable", text)
+            raise Unavailable("unavailable", text)
         if is_late or (is_new and self._permanently_failed.issuperset(known)):
             code = self._code if is_new else "unavailable"
-            raise HoldfastError(code, f"no node completed the request: {reason}")
+            error = Unavailable if code == "unavailable" else HoldfastError
+            raise error(code, f"no node completed the request: {reason}")

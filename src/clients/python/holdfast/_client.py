@@ -9,7 +9,6 @@ import contextlib
 import contextvars
 import functools
 import inspect
-import math
 import numbers
 import os
 import threading
@@ -19,6 +18,7 @@ from typing import AsyncIterator, Awaitable, Callable, Iterable, Iterator, Mappi
 from . import _changes, _elections, _process
 from ._arguments import (
     Duration,
+    Limits,
     Resource,
     Target,
     check_finished,
@@ -128,11 +128,15 @@ class Holdfast:
         beside: Hold | None = None,
         overdue_after: Duration | None = None,
         keep_error: bool = False,
+        deadline: Duration | None = None,
     ) -> Lock:
         """Returns a lock, which is not yet acquired. Acquiring raises NotAcquired after `wait`.
 
         `wait=0` tries once, and None waits indefinitely. A list is acquired atomically:
         `lock(["acct/1", {"lock": "rates", "mode": "shared"}, {"semaphore": "db", "permits": 2}])`.
+
+        `deadline` limits the whole acquisition, whatever the cluster does. It raises NotAcquired if the lock
+        is taken, and otherwise Unavailable. It does not limit the block or the release.
 
         Of all waiters with the same `latest` key, only the newest stays queued, or the one with the highest
         `latest_number`. The others raise NotAcquired.
@@ -145,7 +149,7 @@ class Holdfast:
         check_type("latest_number", latest_number, numbers.Number, "an integer")
         fields = _claim_fields(max_hold, min_hold, lock_delay, metadata, beside)
         target = lock_target(name, shared, {**fields, "latest": latest, "latestNumber": latest_number})
-        return self._create(target.monitored(overdue_after)._replace(keeps_error=keep_error), wait)
+        return self._create(target.monitored(overdue_after)._replace(keeps_error=keep_error), wait, deadline)
 
     def permits(
         self,
@@ -160,6 +164,7 @@ class Holdfast:
         lock_delay: Duration | None = None,
         metadata: Mapping[str, str] | None = None,
         beside: Hold | None = None,
+        deadline: Duration | None = None,
     ) -> Lock:
         """Returns permits of a semaphore, to be used like a lock. `capacity` creates a missing semaphore.
 
@@ -169,7 +174,7 @@ class Holdfast:
         check_type("capacity", capacity, numbers.Number, "an integer")
         fields = _claim_fields(max_hold, min_hold, lock_delay, metadata, beside)
         fields.update(permits=count, capacity=capacity, slots=slots or None)
-        return self._create(semaphore_target(name, fields), wait)
+        return self._create(semaphore_target(name, fields), wait, deadline)
 
     def once(
         self,
@@ -181,6 +186,7 @@ class Holdfast:
         max_hold: Duration | None = None,
         overdue_after: Duration | None = None,
         keep_error: bool = False,
+        deadline: Duration | None = None,
     ) -> OnceResult[T]:
         """Runs `work` under the lock, unless the job `key` has already succeeded.
 
@@ -189,10 +195,11 @@ class Holdfast:
         """
         job, started = Job(key), time.monotonic()
         lock = self.lock(normalize("name", name), wait, max_hold=max_hold, overdue_after=overdue_after)
+        _set_deadline(lock, deadline)
         lock._state.target = job.target_from(lock._state.target)._replace(keeps_error=keep_error)
         with lock as hold, contextlib.ExitStack() as stack:
             if self._name is not None:
-                hold._depend_on(stack.enter_context(self._guard(hold, wait, started)))
+                hold._depend_on(stack.enter_context(self._guard(hold, lock._limits, started)))
             if not job.is_due(hold):
                 return OnceResult(False, None, hold.note)
             result = check_finished(work(hold), "Use once_async instead.")
@@ -209,13 +216,15 @@ class Holdfast:
         max_hold: Duration | None = None,
         overdue_after: Duration | None = None,
         keep_error: bool = False,
+        deadline: Duration | None = None,
     ) -> OnceResult[T]:
         job, started, workers = Job(key), time.monotonic(), self._runtime.get().workers
         lock = self.lock(normalize("name", name), wait, max_hold=max_hold, overdue_after=overdue_after)
+        _set_deadline(lock, deadline)
         lock._state.target = job.target_from(lock._state.target)._replace(keeps_error=keep_error)
         async with TermJob() as term_job, lock as hold, contextlib.AsyncExitStack() as stack:
             if self._name is not None:
-                hold._depend_on(await stack.enter_async_context(self._guard(hold, wait, started)))
+                hold._depend_on(await stack.enter_async_context(self._guard(hold, lock._limits, started)))
             if not await workers.submit(lambda: job.is_due(hold)).result():
                 return OnceResult(False, None, hold.note)
             hold.check()
@@ -434,16 +443,15 @@ class Holdfast:
     def _session(self) -> Session | None:
         return self._runtime.get().session
 
-    def _create(self, target: Target, wait: Duration | None) -> Lock:
-        return Lock(self._runtime, self._name, self._hooks, target, seconds("wait", wait))
+    def _create(self, target: Target, wait: Duration | None, deadline: Duration | None = None) -> Lock:
+        limits = Limits(seconds("wait", wait), seconds("deadline", deadline))
+        return Lock(self._runtime, self._name, self._hooks, target, limits)
 
-    def _guard(self, hold: Hold, wait: Duration | None, started: float) -> Lock:
+    def _guard(self, hold: Hold, limits: Limits, started: float) -> Lock:
         """Excludes the named holder's other processes, which share the hold on the job's lock."""
-        total = seconds("wait", wait)
-        left = math.inf if total is None else max(0, total - (time.monotonic() - started))
         target = lock_target(f"{trim(hold.name)}#once", False, {})
         target = target._replace(is_standby=hold._state.target.is_standby)
-        guard = Lock(self._guard_runtime, None, Hooks(), target, left)
+        guard = Lock(self._guard_runtime, None, Hooks(), target, limits.after(time.monotonic() - started))
         guard._state.is_guard = True
         return guard
 
@@ -486,3 +494,9 @@ def _default_label(name: str | None) -> str:
     if name is None:
         return host_label()
     return name if len(name) <= _LABEL_LENGTH_MAX else f"{name[:40]}\u2026{name[-80:]}"
+
+
+def _set_deadline(lock: Lock, deadline: Duration | None) -> None:
+    """A subclass may override `Holdfast.lock` without that parameter."""
+    if deadline is not None:
+        lock._limits = lock._limits._replace(deadline=seconds("deadline", deadline))

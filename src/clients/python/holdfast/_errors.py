@@ -31,6 +31,12 @@ class NotAcquired(HoldfastError):
     __module__ = "holdfast"
 
 
+class Unavailable(HoldfastError):
+    """No node served the request in time. The same call may succeed later. Its code is "unavailable"."""
+
+    __module__ = "holdfast"
+
+
 class LockLost(HoldfastError):
     """The hold can no longer be relied on. Work done under it may have run unprotected."""
 

@@ -14,7 +14,7 @@ from types import FrameType
 from typing import TYPE_CHECKING, Any, Callable, Literal, NamedTuple, Protocol, TypeVar, cast
 
 from ._acquire import Grant
-from ._arguments import Target, name_of, normalize, trim
+from ._arguments import Target, normalize, resource_name, trim
 from ._attempt import Attempt
 from ._clock import now
 from ._concurrency import AwaitableEvent
@@ -168,7 +168,7 @@ class Hold:
     def signed_sequencer(self, name: str | None = None) -> str:
         """Returns the sequencer signed by a secured cluster. `name` selects one of several resources."""
         view = expect_success(self._post("sign", {}))
-        signed = {name_of(each): str(each["sequencer"]) for each in view["resources"]}
+        signed = {resource_name(each): str(each["sequencer"]) for each in view["resources"]}
         return signed[trim(self._state.target.names[0] if name is None else normalize("name", name))]
 
     def release(self) -> None:
@@ -309,14 +309,16 @@ class Hold:
         """Takes over a grant, on the caller's thread or task. Raises LockLost if it has already ended."""
         view, names = grant.view, {trim(name) for name in self._state.target.names}
         resources = view["resources"]
-        self.sequencers = {name_of(each): each.get("sequencer") for each in resources}
+        self.sequencers = {resource_name(each): each.get("sequencer") for each in resources}
         self.sequencer, self.notes, self._revision = (
             resources[0].get("sequencer"),
             grant.notes,
             view["revision"],
         )
         # A named holder's existing hold may cover more than this call requested.
-        self.slots = [slot for each in resources if name_of(each) in names for slot in each.get("slots", [])]
+        self.slots = [
+            slot for each in resources if resource_name(each) in names for slot in each.get("slots", [])
+        ]
         if not grant.claim.is_own:
             self._permits_owner = None
         self._waited, self._granted_at = waited, time.monotonic()

@@ -19,7 +19,7 @@ from ._call import Call, Routing
 from ._classify import Reply, Unusable, Verdict
 from ._concurrency import start_thread
 from ._endpoints import explain_failure, origin_of
-from ._errors import HoldfastError
+from ._errors import HoldfastError, Unavailable
 from ._hedges import hedge_seconds, next_hedge, retry_seconds
 from ._http import STALL_SECONDS, Request
 from ._identity import Cluster
@@ -72,7 +72,7 @@ class KeepAliveCall:
             for hedge in self._hedges:
                 hedge.abandon_at = time.monotonic() + OVERDUE_SECONDS_MAX
         if not self._replies:
-            raise HoldfastError("unavailable", "no node renewed the session")
+            raise Unavailable("unavailable", "no node renewed the session")
         return self._replies[0]
 
     def _maybe_hedge(self) -> None:

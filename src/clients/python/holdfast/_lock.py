@@ -5,16 +5,17 @@ from __future__ import annotations
 import contextlib
 import functools
 import inspect
+import math
 import sys
 import time
 import uuid
 from types import FrameType
-from typing import TYPE_CHECKING, Any, Callable, TypeVar, cast
+from typing import TYPE_CHECKING, Any, Callable, Iterator, TypeVar, cast, overload
 
 from ._acquire import Acquisition, Pause
-from ._arguments import Target
+from ._arguments import Duration, Limits, Target, seconds
 from ._concurrency import AwaitableEvent
-from ._errors import HoldfastError, NotAcquired
+from ._errors import NotAcquired, Unavailable
 from ._events import FailedWait, Hooks, LockEvent, emit, emit_failed_wait, outcome_without_grant
 from ._fork import PerProcess
 from ._hold import Hold, LockState, enclosing_blocks, registry
@@ -42,10 +43,10 @@ class Lock:
         holder: str | None,
         hooks: Hooks,
         target: Target,
-        wait: float | None,
+        limits: Limits,
     ) -> None:
         self.name = target.name
-        self._holder, self._wait = holder, wait
+        self._holder, self._limits = holder, limits
         self._state = LockState(self, runtime, hooks, target)
 
     @property
@@ -87,12 +88,46 @@ class Lock:
     def check(self) -> None:
         self._hold.check()
 
-    def acquire(self) -> Hold:
-        """Returns the hold, which the caller must release. Raises NotAcquired if the wait times out."""
-        return self._enter(None, None)
+    @overload
+    def acquire(self) -> Hold: ...
 
-    async def acquire_async(self) -> Hold:
-        return await self._enter_async(None, None)
+    @overload
+    def acquire(self, blocking: bool = True, timeout: Duration | None = None) -> Hold | None: ...
+
+    def acquire(self, blocking: bool = True, timeout: Duration | None = None) -> Hold | None:
+        """Returns the hold, which the caller must release. Raises NotAcquired if the lock's `wait` ends.
+
+        With `blocking=False` or a `timeout`, it returns None if the lock is taken. `timeout` replaces the
+        lock's `wait` and `deadline`, and raises Unavailable if no node has responded by then.
+        """
+        limits = self._limits_of(blocking, timeout)
+        with _suppressing_taken(limits is not None):
+            return self._enter(None, None, limits)
+        return None
+
+    @overload
+    async def acquire_async(self) -> Hold: ...
+
+    @overload
+    async def acquire_async(self, blocking: bool = True, timeout: Duration | None = None) -> Hold | None: ...
+
+    async def acquire_async(self, blocking: bool = True, timeout: Duration | None = None) -> Hold | None:
+        limits = self._limits_of(blocking, timeout)
+        with _suppressing_taken(limits is not None):
+            return await self._enter_async(None, None, limits)
+        return None
+
+    def _limits_of(self, blocking: bool, timeout: Duration | None) -> Limits | None:
+        """As with `threading.Lock`, a timeout of -1 means none, and one of 0 tries once."""
+        if not isinstance(blocking, bool):
+            raise TypeError("blocking must be True or False. For a time limit, pass timeout=")
+        limit = seconds("timeout", timeout)
+        limit = None if limit == -1 else limit
+        if limit is not None and limit < 0:
+            raise ValueError("timeout must not be negative")
+        if not blocking or limit == 0:
+            return Limits(0, limit or self._limits.deadline)
+        return None if limit is None else Limits(None, limit)
 
     def release(self) -> None:
         """Releases the hold from `acquire`. If there may be several, use `Hold.release` instead."""
@@ -134,44 +169,66 @@ class Lock:
         frame = sys._getframe(1)
         return await self._enter_async(pair_for(frame), frame)
 
-    def _enter(self, pair: Pair | None, frame: FrameType | None) -> Hold:
-        caller = current_caller()
+    def _enter(self, pair: Pair | None, frame: FrameType | None, limits: Limits | None = None) -> Hold:
+        caller, limits = current_caller(), limits or self._limits
         # Waiting blocks the event loop. If another of its tasks has the lock, the wait would never end.
-        if self._wait == 0 or caller.task is None or not _has_other_task(caller):
-            return self._take(pair, frame, self._wait)
+        if limits.wait == 0 or caller.task is None or not _has_other_task(caller):
+            return self._take(pair, frame, limits)
         try:
-            return self._take(pair, frame, 0)
+            return self._take(pair, frame, limits._replace(wait=0))
         except NotAcquired as error:
             text = f"{error}. Waiting here would block the loop's other tasks: use `async with`"
             raise NotAcquired(error.code, text, error.problem) from None
 
-    def _take(self, pair: Pair | None, frame: FrameType | None, wait: float | None) -> Hold:
-        call = _Call(self, pair, frame, wait)
+    def _take(self, pair: Pair | None, frame: FrameType | None, limits: Limits) -> Hold:
+        runtime = self._state.runtime.get()
+        call = _Call(self, pair, frame, limits)
+
+        def step() -> Pause | None:
+            if (left := call.time_left()) is None:
+                return call.acquisition.step()
+            job = runtime.workers.submit(call.acquisition.step)  # A step cannot be cut short.
+            while not job.done.wait(left):
+                left = call.time_left()
+            return job.wait()
+
         try:
             call.admit()
-            while (pause := call.acquisition.step()) is not None:
+            while (pause := step()) is not None:
                 call.report(pause)
-                pause.event.wait(pause.seconds)
+                pause.event.wait(call.time_left(pause.seconds))
             return call.complete()
         except BaseException as error:  # Including KeyboardInterrupt and gevent's Timeout.
-            is_outage = isinstance(error, HoldfastError) and error.code == "unavailable"
-            if call.cancel(error) and not is_outage:
+            needs_release = call.cancel(error)
+            if needs_release and call.is_past_deadline:
+                runtime.releasers.submit(call.acquisition.release)
+            elif needs_release and not isinstance(error, Unavailable):
                 call.acquisition.release()
             raise
 
-    async def _enter_async(self, pair: Pair | None, frame: FrameType | None) -> Hold:
+    async def _enter_async(
+        self, pair: Pair | None, frame: FrameType | None, limits: Limits | None = None
+    ) -> Hold:
         runtime = self._state.runtime.get()
-        call = _Call(self, pair, frame, self._wait)
+        call = _Call(self, pair, frame, limits or self._limits)
+
+        async def step() -> Pause | None:
+            left, job = call.time_left(), runtime.workers.submit(call.acquisition.step)
+            while not await job.done.wait_async(left):
+                left = call.time_left()
+            return job.wait()
+
         try:
             call.admit()
-            while (pause := await runtime.workers.submit(call.acquisition.step).result()) is not None:
+            while (pause := await step()) is not None:
                 call.report(pause)
-                await pause.event.wait_async(pause.seconds)
+                await pause.event.wait_async(call.time_left(pause.seconds))
             return call.complete()
         except BaseException as error:
             if call.cancel(error):
                 job = runtime.releasers.submit(call.acquisition.release)
-                if not isinstance(error, GeneratorExit):  # A coroutine that is being closed cannot await.
+                # A coroutine that is being closed cannot await.
+                if not isinstance(error, GeneratorExit) and not call.is_past_deadline:
                     await job.done.wait_async(_CANCEL_SECONDS)
             raise
 
@@ -198,33 +255,41 @@ class Lock:
 class _Call:
     """The parts of an acquire that never block, and so are the same on a thread and in a task."""
 
-    def __init__(self, lock: Lock, pair: Pair | None, frame: FrameType | None, wait: float | None) -> None:
+    def __init__(self, lock: Lock, pair: Pair | None, frame: FrameType | None, limits: Limits) -> None:
         self._lock, self._pair, self._hold = lock, pair, Hold(lock._state)
         self._started, self._has_waited = time.monotonic(), False
+        self.is_past_deadline = False
         hold, caller, target = self._hold, current_caller(), lock._state.target
         if not target.is_campaign:
             hold._call_started = self._started
         if pair is None and target.overdue_after_ms is not None:
             raise TypeError("overdue_after needs a `with` block, because release() reports no outcome")
         enclosing, owner = registry.get().of(caller), None
-        if lock._holder is None and wait != 0:
+        if lock._holder is None and limits.wait != 0:
             _check_not_nested(hold, enclosing)
         self._frame = frame
+        runtime = self._runtime = hold._runtime = lock._state.runtime.get()
+        blocks = [] if target.is_campaign else enclosing_blocks(runtime.lifecycle)
+        outer = _sharer_among(blocks, target) if lock._holder is None else None
+        # Calls inside a hold that adds nothing to the outer one keep its owner, so their cycles are detected.
+        is_covered = outer is not None and len(target.shared_locks & outer._state.target.shared_locks) == len(
+            target.names
+        )
+        if outer is not None:
+            target = target._replace(fields={"beside": outer._claim, **target.fields})
         if lock._holder is not None:
             # A wait inside a block that has its own permits uses their owner, because it keeps them.
             owner = next((each._permits_owner for each in enclosing if each._permits_owner), None)
             if not target.lock_names:
                 owner = hold._permits_owner = owner or str(uuid.uuid4())
             owner = owner or named_owner(lock._holder)
-        elif pair is not None and pair.is_statement and frame is not None:
+        elif pair is not None and pair.is_statement and frame is not None and not is_covered:
             hold._owner = choose_owner([each._owner for each in enclosing if each._owner], frame, target)
             hold._owner.add(hold, frame, target)
             owner = hold._owner.id
         is_own = lock._holder is None or not target.lock_names
-        runtime = self._runtime = hold._runtime = lock._state.runtime.get()
-        blocks = [] if target.is_campaign else enclosing_blocks(runtime.lifecycle)
         is_nested = any(not each._state.target.is_campaign for each in blocks)
-        self.acquisition = Acquisition(runtime, target, wait, owner, is_own, is_nested)
+        self.acquisition = Acquisition(runtime, target, limits, owner, is_own, is_nested)
         self._undecided = [True]  # `pop` decides between the grant and a shutdown.
         hold._interrupt = self._interrupt
         hold._enclosing = blocks
@@ -250,6 +315,16 @@ class _Call:
         if needs_release:
             with contextlib.suppress(RuntimeError):  # Without a thread, the caller releases it.
                 self._runtime.releasers.submit(self.acquisition.release)
+
+    def time_left(self, most: float | None = None) -> float | None:
+        """Shortens a wait to the call's deadline. Raises the call's error if that has passed."""
+        left = self.acquisition.gives_up_at - time.monotonic()
+        if left > 0:
+            return most if left == math.inf else min(left, left if most is None else most)
+        self.is_past_deadline, name = True, self._lock.name
+        if self._has_waited:
+            raise NotAcquired("wait-timeout", f"{name} was not acquired within its deadline")
+        raise Unavailable("unavailable", f"no node served the acquire of {name} within its deadline")
 
     def report(self, pause: Pause) -> None:
         if not self._has_waited and not pause.is_for_place:
@@ -292,6 +367,24 @@ class _Call:
             emit_failed_wait(self._lock._state.hooks, failure)
         hold._report_call(outcome_without_grant(error))
         return needs_release
+
+
+@contextlib.contextmanager
+def _suppressing_taken(is_wanted: bool) -> Iterator[None]:
+    try:
+        yield
+    except NotAcquired as error:
+        if not is_wanted or error.code not in ("locked", "wait-timeout"):
+            raise
+
+
+def _sharer_among(blocks: list[Hold], target: Target) -> Hold | None:
+    """Returns an enclosing hold that shares one of the shared locks.
+
+    The new claim must then not queue behind a writer, which is waiting for that hold.
+    """
+    sharers = (each for each in reversed(blocks) if each._state.target.shared_locks & target.shared_locks)
+    return next((each for each in sharers if each._loss() is None), None)
 
 
 def _has_other_task(caller: Caller) -> bool:

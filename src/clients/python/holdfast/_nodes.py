@@ -18,7 +18,7 @@ from ._concurrency import submitted_at
 from ._credentials import Credentials
 from ._discovery import DISCOVERY, Discovery
 from ._endpoints import Endpoints, list_endpoints, origin_of
-from ._errors import HoldfastError, Json
+from ._errors import HoldfastError, Json, Unavailable
 from ._failover import FailoverWatch
 from ._fork import PerProcess
 from ._http import Request
@@ -140,7 +140,7 @@ class Nodes:
         routing, outage = self._routing.get(), self._outage
         if outage is not None and submitted_at.get() < outage[0]:
             # This job has queued behind one that timed out. Without this, the timeouts would add up.
-            raise HoldfastError("unavailable", outage[1])
+            raise Unavailable("unavailable", outage[1])
         transport, seconds = routing.transport, self._timeout if timeout is None else timeout
         transport.credentials.prepare(seconds)
         call = Call(routing, request, cluster, seconds, stop, submission)
@@ -207,7 +207,7 @@ def _run_with_permit(call: Call, permits: queue.SimpleQueue[None], seconds: floa
     try:
         permits.get(timeout=max(0, seconds))
     except queue.Empty:
-        raise HoldfastError("unavailable", "no node responded to earlier requests in time") from None
+        raise Unavailable("unavailable", "no node responded to earlier requests in time") from None
     try:
         return call.run()
     finally:

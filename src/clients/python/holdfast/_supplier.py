@@ -14,7 +14,7 @@ import time
 from typing import Callable
 
 from ._concurrency import Tick, start_thread, wait_in_slices
-from ._errors import HoldfastError
+from ._errors import HoldfastError, Unavailable
 from ._events import warn_in_background
 
 _CALL_SECONDS_MAX = 10.0
@@ -54,7 +54,7 @@ class Supplier:
         if not wait_in_slices(call.done, seconds, tick or (lambda: None)):
             call.deadline = 0
             if not self.token:
-                raise HoldfastError("unavailable", "The token function did not return in time.")
+                raise Unavailable("unavailable", "The token function did not return in time.")
             warn_in_background("The token function did not return in time, so the last token stays in use")
         elif not self.token:
             raise HoldfastError("setup", f"The token function failed: {call.error}") from call.error

@@ -658,12 +658,13 @@ def test_loss_of_a_shared_lock_object():
 
 def test_beside():
     """joins its own shared lock ahead of a queued writer"""
-    with h.lock(A, shared=True) as first:
-        writer = spawn(lambda: other.lock(A).acquire().release())
-        wait_for_queue(A)
-        with raises(NotAcquired):
-            h.lock(A, shared=True, wait=0).acquire()
-        h.lock(A, shared=True, wait=0, beside=first).acquire().release()
+    first = h.lock(A, shared=True).acquire()  # In a `with` block, `beside` is implied.
+    writer = spawn(lambda: other.lock(A).acquire().release())
+    wait_for_queue(A)
+    with raises(NotAcquired):
+        h.lock(A, shared=True, wait=0).acquire()
+    h.lock(A, shared=True, wait=0, beside=first).acquire().release()
+    first.release()
     writer.result()
 
 

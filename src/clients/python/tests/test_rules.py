@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from holdfast import NotRecorded
+from holdfast import NotRecorded, name_of
 from holdfast._acknowledgment import next_seen
 from holdfast._addresses import AddressTable, State
 from holdfast._backoff import (
@@ -121,6 +121,11 @@ def run_queue(given):
             else:
                 queue.record_give_up(calls[step["id"]], now)
     return {"chosen": chosen, "places": queue.places}
+
+
+@rule("names/encode")
+def run_encode(given):
+    return {"name": name_of(given["text"])}
 
 
 @rule("resends/request")

@@ -67,7 +67,7 @@ export class PendingClaim {
     this.#progress = progress;
     this.#claimId = session.nextClaimId(isRunScope(request.scope));
     this.#sentAtMs = context.clock.now();
-    this.#submission = new Submission(progress.place);
+    this.#submission = progress.submission = new Submission(progress.place);
   }
 
   /** `waitMs` limits this claim, and `leftMs` the whole call. */
@@ -86,7 +86,8 @@ export class PendingClaim {
         // release it here.
         const withdrawn = this.#giveUp();
         // The process may exit as soon as the call fails, which would leave the claim in the queue.
-        if (this.#isQueued && !this.#context.queueing.endsOnDisconnect)
+        // After a deadline, the cluster ends the wait by itself.
+        if (this.#isQueued && !this.#progress.isPastDeadline && !this.#context.queueing.endsOnDisconnect)
           await within(withdrawalMsMax, withdrawn, this.#context.clock.host);
         throw error;
       },
@@ -130,7 +131,7 @@ export class PendingClaim {
     const { place } = this.#progress;
     const queued = (): void => {
       place?.free(true);
-      this.#isQueued = true;
+      this.#isQueued = this.#progress.wasQueued = true;
       if (isFollowed) this.#queued();
     };
     let first: RawResponse | undefined;
@@ -143,7 +144,7 @@ export class PendingClaim {
     if (first.mayStillSucceed === true) void this.#giveUp();
     let response = parseClaim(first);
     if (response.kind === "waiting") {
-      this.#isQueued = true;
+      this.#isQueued = this.#progress.wasQueued = true;
       this.#reportWait(response.claim);
       const decided = await queueing.decided(session, this.#claimId, response.claim, untilMs);
       if (decided === undefined) return undefined;

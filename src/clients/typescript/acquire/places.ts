@@ -12,6 +12,11 @@ interface Shared {
   servedAtMs: number;
 }
 
+interface TimeLimits {
+  readonly waitMs: number | undefined;
+  readonly deadlineMs?: number | undefined;
+}
+
 export class Places {
   readonly #shared: Shared;
 
@@ -19,10 +24,10 @@ export class Places {
     this.#shared = { queue: new CallQueue(), clock, timeoutMs, servedAtMs: Number.NEGATIVE_INFINITY };
   }
 
-  /** A call with a limited wait may stay in the queue for that long, plus the client's timeout. */
-  create(sinceMs: number, waitMs: number | undefined): Place {
-    const deadlineMs = waitMs === undefined ? undefined : sinceMs + waitMs + this.#shared.timeoutMs;
-    return new Place(this.#shared, sinceMs, Number.isFinite(deadlineMs) ? deadlineMs : undefined);
+  /** Without a deadline, a call with a limited wait may stay in the queue for that long, plus the client's timeout. */
+  create(sinceMs: number, { waitMs = Infinity, deadlineMs = Infinity }: TimeLimits): Place {
+    const endMs = sinceMs + Math.min(waitMs + this.#shared.timeoutMs, deadlineMs);
+    return new Place(this.#shared, sinceMs, Number.isFinite(endMs) ? endMs : undefined);
   }
 }
 

@@ -121,6 +121,7 @@ final class Acquirer {
 
   private void start(Acquisition call, Activity.Entry entry) {
     call.isNested = entry.isInHold;
+    call.enclosing = entry.enclosing;
     threads.recovery.add(call);
     entry.onShutdown(() -> threads.execute(call::reject));
     threads.execute(call::start);
@@ -164,6 +165,7 @@ final class Acquirer {
       events.failed(failure);
       throw failure;
     }
+    entry.claim = claim;
     return Hold.create(claim, request, events, entry);
   }
 

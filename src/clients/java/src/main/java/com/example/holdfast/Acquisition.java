@@ -16,7 +16,7 @@ final class Acquisition implements Recovery.Participant {
   private static final long FIRST_RESPONSE_MS = 2_000;
   /** How long a caller that gives up waits for the withdrawal, so that it leaves no ghost grant if it then exits. */
   private static final long WITHDRAWAL_MS = 1_000;
-  /** The same for a claim that no node has responded to, which makes a confirmation unlikely. */
+  /** The same after a deadline, or for a claim that no node has responded to, which makes a confirmation unlikely. */
   private static final long BLIND_WITHDRAWAL_MS = 100;
   private static final String MAX_HOLD = "its maximum hold time elapsed";
 
@@ -31,6 +31,8 @@ final class Acquisition implements Recovery.Participant {
   boolean isStandby;
   /** Set before the start. A nested call must not wait behind acquires that may need its hold's release. */
   boolean isNested;
+  /** Set before the start. */
+  List<Claim> enclosing = List.of();
 
   private final Sessions client;
   private final NamedHolder named;
@@ -79,6 +81,9 @@ final class Acquisition implements Recovery.Participant {
     if (request.waitMs > 0 && request.waitMs != LockRequest.FOREVER) {
       scope.after(request.waitMs, this::handleTimeout);
     }
+    if (request.deadlineMs != LockRequest.FOREVER) {
+      scope.after(request.deadlineMs - (Clock.now() - begun), () -> fail(timeoutError(), BLIND_WITHDRAWAL_MS));
+    }
     next();
   }
 
@@ -112,17 +117,22 @@ final class Acquisition implements Recovery.Participant {
 
   private void handleTimeout() {
     long graceMs = begun + FIRST_RESPONSE_MS - Clock.now();
-    if (blocked != null) {
-      fail(NotAcquiredException.of(request.toString(), "wait-timeout", blocked));
-    } else if (graceMs > 0) {
+    if (blocked == null && graceMs > 0) {
       scope.after(Math.min(graceMs, 10), this::handleTimeout);
-    } else if (client.cluster.lastFailureAt >= begun) {
-      HoldfastException last = client.cluster.lastFailure;
-      String message = "The Holdfast cluster was unavailable while waiting for lock \"" + request + "\": ";
-      fail(new UnavailableException(message + last.getMessage(), last.getCause()));
     } else {
-      fail(new UnavailableException("No node responded while waiting for lock \"" + request + "\".", null));
+      fail(timeoutError());
     }
+  }
+
+  private HoldfastException timeoutError() {
+    if (blocked != null) {
+      return NotAcquiredException.of(request.toString(), "wait-timeout", blocked);
+    } else if (client.cluster.lastFailureAt < begun) {
+      return new UnavailableException("No node responded while waiting for lock \"" + request + "\".", null);
+    }
+    HoldfastException last = client.cluster.lastFailure;
+    String message = "The Holdfast cluster was unavailable while waiting for lock \"" + request + "\": ";
+    return new UnavailableException(message + last.getMessage(), last.getCause());
   }
 
   private void next() {
@@ -136,7 +146,8 @@ final class Acquisition implements Recovery.Participant {
         submit(session, null);
       } else if (scope.isOpen()) {
         boolean isTimed = request.waitMs > 0 && request.waitMs != LockRequest.FOREVER;
-        long deadline = isTimed ? begun + Math.max(request.waitMs, FIRST_RESPONSE_MS) : CallQueue.NO_DEADLINE;
+        long limitMs = Math.min(request.deadlineMs, isTimed ? Math.max(request.waitMs, FIRST_RESPONSE_MS) : Long.MAX_VALUE);
+        long deadline = limitMs == LockRequest.FOREVER ? CallQueue.NO_DEADLINE : begun + limitMs;
         client.cluster.places.take(begun, deadline, submission != null, scope, place -> handlePlace(session, place));
       }
     });
@@ -159,7 +170,8 @@ final class Acquisition implements Recovery.Participant {
 
   /** The place is null for a nested call. */
   private void submit(Session session, Places.Place place) {
-    Owner joined = named == null && owner != null && owner.releasing == 0 ? owner : null;
+    Claim outer = named == null ? sharerIn(session) : null;
+    Owner joined = named == null && outer == null && owner != null && owner.releasing == 0 ? owner : null;
     // An owner without other claims cannot be part of a cycle, so its timed wait needs no probe.
     isProbing = ownership == Ownership.HOLD && joined != null && joined.claims > 0 && claimWaitMs > 0;
     Claim submitted = new Claim(session, request.toString(), joined);
@@ -184,6 +196,9 @@ final class Acquisition implements Recovery.Participant {
     }
     Map<String, Object> body = new HashMap<>(fields);
     body.putAll(Map.of("claimId", claim.id, "waitMs", isProbing ? 0 : claimWaitMs, "pollMs", 0));
+    if (outer != null) {
+      body.putIfAbsent("beside", outer.id);
+    }
     if (isStandby && client.cluster.nodes.hasNewNode) {
       body.put("standby", true);
     }
@@ -200,6 +215,20 @@ final class Acquisition implements Recovery.Participant {
     }
     sent = Clock.now();
     submission.send(session, post, attempt, this::handleResponse);
+  }
+
+  /**
+   * Returns an enclosing claim that shares one of the shared locks, or null. This claim must then not queue behind a
+   * writer, which is waiting for that one. It joins no owner, so later calls of its thread keep the outer one.
+   */
+  private Claim sharerIn(Session session) {
+    for (Claim each : enclosing) {
+      boolean isValid = each.session == session && !each.ended.isDone();
+      if (isValid && request.resources.stream().anyMatch(resource -> resource.isSharedBy(each.grant))) {
+        return each;
+      }
+    }
+    return null;
   }
 
   private void handleResponse(Response response) {
@@ -374,6 +403,11 @@ final class Acquisition implements Recovery.Participant {
   }
 
   private void fail(HoldfastException error) {
+    fail(error, blocked != null ? WITHDRAWAL_MS : BLIND_WITHDRAWAL_MS);
+  }
+
+  /** Waits up to {@code waitMs} for the withdrawal, which then continues in the background. */
+  private void fail(HoldfastException error, long waitMs) {
     scope.finish(() -> {
       failure = error;
       if (claim == null) {
@@ -388,7 +422,6 @@ final class Acquisition implements Recovery.Participant {
         return;
       }
       // A named holder's claim stays, but the cluster cancels it if it is waiting and no longer polled.
-      long waitMs = blocked != null ? WITHDRAWAL_MS : BLIND_WITHDRAWAL_MS;
       Loop.Task timer = scope.threads.schedule(waitMs, () -> complete(null));
       claim.ended.complete(null);
       scope.threads.when(claim.release(), unconfirmed -> {

@@ -24,8 +24,8 @@ final class Activity {
   private final Set<Entry> entries = new HashSet<>();
   /** The number of holds under which each thread works. */
   private final Map<Thread, Integer> working = new HashMap<>();
-  /** The same without leaders' terms. */
-  private final Map<Thread, Integer> holding = new HashMap<>();
+  /** Those holds, without leaders' terms. */
+  private final Map<Thread, List<Entry>> holding = new HashMap<>();
   private final CountDownLatch stopping = new CountDownLatch(1);
   private boolean isClosed;
   /** Runs when the last entry ends. */
@@ -48,8 +48,13 @@ final class Activity {
 
   final class Entry {
     final Kind kind;
+    final long begun = Clock.now();
     /** Its thread works under a hold that is not a leader's term. */
     final boolean isInHold;
+    /** The claims of the holds that it is certainly nested in. Its thread may have passed a plain hold on. */
+    final List<Claim> enclosing = new ArrayList<>();
+    /** Null until the grant. */
+    volatile Claim claim;
     /** Null unless a leader works under the hold. */
     volatile Term term;
 
@@ -71,6 +76,11 @@ final class Activity {
       this.thread = thread;
       isNested = kind != Kind.CAMPAIGN && isNested();
       isInHold = isNested && holding.containsKey(Thread.currentThread());
+      for (Entry outer : isInHold ? holding.get(Thread.currentThread()) : List.<Entry>of()) {
+        if (outer.claim != null && (outer.kind != Kind.HOLD || outer.helpers.contains(Thread.currentThread()))) {
+          enclosing.add(outer.claim);
+        }
+      }
       admitsNested = kind != Kind.HOLD || stopping.getCount() > 0;
     }
 
@@ -139,14 +149,14 @@ final class Activity {
     private void beginWork(Thread worker) {
       working.merge(worker, 1, Integer::sum);
       if (kind != Kind.CAMPAIGN) {
-        holding.merge(worker, 1, Integer::sum);
+        holding.computeIfAbsent(worker, key -> new ArrayList<>()).add(this);
       }
     }
 
     private void endWork(Thread worker) {
       working.computeIfPresent(worker, (key, count) -> count > 1 ? count - 1 : null);
       if (kind != Kind.CAMPAIGN) {
-        holding.computeIfPresent(worker, (key, count) -> count > 1 ? count - 1 : null);
+        holding.computeIfPresent(worker, (key, holds) -> holds.remove(this) && holds.isEmpty() ? null : holds);
       }
     }
 

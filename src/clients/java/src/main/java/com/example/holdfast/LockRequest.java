@@ -13,6 +13,7 @@ public final class LockRequest {
 
   final List<Resource> resources;
   final long waitMs;
+  final long deadlineMs;
   /** 0 unless the lock is a monitored job. */
   final long overdueAfterMs;
   final boolean keepsError;
@@ -21,8 +22,9 @@ public final class LockRequest {
   private final Map<String, String> metadata;
 
   private LockRequest(
-      List<Resource> resources, long waitMs, long overdueAfterMs, boolean keepsError, Map<String, Object> options,
-      Map<String, String> metadata) {
+      List<Resource> resources, long waitMs, long deadlineMs, long overdueAfterMs, boolean keepsError,
+      Map<String, Object> options, Map<String, String> metadata) {
+    this.deadlineMs = deadlineMs;
     this.overdueAfterMs = overdueAfterMs;
     this.keepsError = keepsError;
     this.resources = resources;
@@ -57,7 +59,7 @@ public final class LockRequest {
     if (distinct.isEmpty()) {
       throw new IllegalArgumentException("At least one resource is required.");
     }
-    return new LockRequest(distinct, FOREVER, 0, false, Map.of(), Map.of());
+    return new LockRequest(distinct, FOREVER, FOREVER, 0, false, Map.of(), Map.of());
   }
 
   /**
@@ -68,7 +70,18 @@ public final class LockRequest {
    * @return the new request
    */
   public LockRequest waitAtMost(Duration wait) {
-    return new LockRequest(resources, Clock.toMillis(wait), overdueAfterMs, keepsError, options, metadata);
+    return new LockRequest(resources, Clock.toMillis(wait), deadlineMs, overdueAfterMs, keepsError, options, metadata);
+  }
+
+  /**
+   * Limits the whole acquisition, whatever the cluster does. The call then throws {@link NotAcquiredException} if the
+   * lock is taken, and otherwise {@link UnavailableException}. It does not limit the work or the release.
+   *
+   * @param limit the time from the start of each call that uses this request
+   * @return the new request
+   */
+  public LockRequest deadline(Duration limit) {
+    return new LockRequest(resources, waitMs, Clock.toMillis(limit), overdueAfterMs, keepsError, options, metadata);
   }
 
   /**
@@ -95,7 +108,7 @@ public final class LockRequest {
     } else if (duration.compareTo(Duration.ofSeconds(1)) < 0 || duration.compareTo(Duration.ofDays(400)) > 0) {
       throw new IllegalArgumentException("overdueAfter() must be between 1 s and 400 days.");
     }
-    return new LockRequest(resources, waitMs, Clock.toMillis(duration), keepsError, options, metadata);
+    return new LockRequest(resources, waitMs, deadlineMs, Clock.toMillis(duration), keepsError, options, metadata);
   }
 
   /**
@@ -104,7 +117,7 @@ public final class LockRequest {
    * @return the new request
    */
   public LockRequest keepError() {
-    return new LockRequest(resources, waitMs, overdueAfterMs, true, options, metadata);
+    return new LockRequest(resources, waitMs, deadlineMs, overdueAfterMs, true, options, metadata);
   }
 
   /**
@@ -168,7 +181,7 @@ public final class LockRequest {
   public LockRequest metadata(String key, String value) {
     Map<String, String> more = new HashMap<>(metadata);
     more.put(Names.checkUnicode("metadata key", key), Names.checkUnicode("metadata value", value));
-    return new LockRequest(resources, waitMs, overdueAfterMs, keepsError, options, more);
+    return new LockRequest(resources, waitMs, deadlineMs, overdueAfterMs, keepsError, options, more);
   }
 
   /** Returns the names of the resources, separated by commas. */
@@ -205,6 +218,6 @@ public final class LockRequest {
   private LockRequest with(String field, Object value) {
     Map<String, Object> more = new HashMap<>(options);
     more.put(field, value);
-    return new LockRequest(resources, waitMs, overdueAfterMs, keepsError, more, metadata);
+    return new LockRequest(resources, waitMs, deadlineMs, overdueAfterMs, keepsError, more, metadata);
   }
 }

@@ -69,6 +69,10 @@ final class Once {
       throws E, InterruptedException {
     LockRequest request = LockRequest.of(hold.request.firstLock() + "#once");
     Duration wait = Duration.ofMillis(hold.request.waitMs);
+    if (hold.request.deadlineMs != LockRequest.FOREVER) {
+      long leftMs = hold.request.deadlineMs - (Clock.now() - hold.entry.begun);
+      request = request.deadline(Duration.ofMillis(Math.max(0, leftMs)));
+    }
     run.lacksGuard = true;
     try (Hold guard = unnamed.acquire(
         request.waitAtMost(wait), Ownership.HOLD_AND_WAIT, Activity.Kind.LOCK, isMonitored(hold.request))) {

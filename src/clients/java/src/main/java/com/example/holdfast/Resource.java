@@ -75,6 +75,11 @@ public final class Resource {
     return fields.containsKey("lock");
   }
 
+  /** Returns true if this is a shared lock, and the grant has it in that mode too. */
+  boolean isSharedBy(Json grant) {
+    return fields.containsKey("mode") && viewIn(grant).string("mode").equals("shared");
+  }
+
   /** Returns this resource's entry in a claim, or an empty value. */
   Json viewIn(Json claim) {
     for (Json view : claim.list("resources")) {

@@ -32,6 +32,7 @@ public final class RulesTest {
       rule("retries/limits", RulesTest::limits),
       rule("addresses/table", RulesTest::table),
       rule("call-queue/queue", RulesTest::queue),
+      rule("names/encode", given -> Map.of("name", Names.of(given.string("text")))),
       rule("resends/request", RulesTest::resend),
       rule("resends/quiet", RulesTest::quiet),
       rule("resends/rotation", RulesTest::rotation),

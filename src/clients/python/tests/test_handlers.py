@@ -1,0 +1,130 @@
+"""Tests what a request handler relies on: deadlines, try-locks and nested shared locks."""
+
+import asyncio
+import contextlib
+import pickle
+import socket
+
+from scenario import A, B, h, other, raises, run_named_test, spawn, until, view, wait_for_queue
+
+from holdfast import Holdfast, HoldfastError, NotAcquired, Unavailable, name_of
+
+
+def test_deadline_of_a_taken_lock():
+    """raises NotAcquired at the deadline, and leaves the queue"""
+    held = other.lock(A).acquire()
+    h.lock(B).acquire()
+    with raises(NotAcquired, "wait-timeout"), h.lock(A, deadline=3):
+        pass
+    wait_for_queue(A, 0)
+    held.release()
+    assert view(A)["holders"] == []
+
+
+def test_deadline_without_a_cluster():
+    """raises Unavailable at the deadline instead of the timeout, on a thread and in a task"""
+    with socket.create_server(("127.0.0.1", 0)) as silent:
+        client = Holdfast(f"http://127.0.0.1:{silent.getsockname()[1]}", timeout=3600)
+        with raises(Unavailable, "deadline"), client.lock(A, deadline=0.1):
+            pass
+        with raises(Unavailable, "deadline"):
+            client.lock(A).acquire(timeout=0.1)
+        with raises(Unavailable, "deadline"):
+            client.once(A, "key", print, deadline=0.1)
+        with raises(Unavailable, "deadline"):
+            asyncio.run(client.permits(A, deadline=0.1).acquire_async())
+
+
+def test_deadline_does_not_limit_the_block():
+    """keeps the hold after the deadline"""
+    h.lock(B).acquire()
+    with h.lock(A, deadline=2) as hold:
+        assert not hold.lost.wait(2.5)
+
+
+def test_unavailable():
+    """is still a HoldfastError with the code that it had"""
+    with socket.socket() as closed:
+        closed.bind(("127.0.0.1", 0))
+        try:
+            Holdfast(f"http://127.0.0.1:{closed.getsockname()[1]}", timeout=0.2).holders(A)
+        except HoldfastError as error:
+            copy = pickle.loads(pickle.dumps(error))
+    assert (type(copy), copy.code) == (Unavailable, "unavailable")
+
+
+def test_acquire_returns_none():
+    """returns a false value for a taken lock, but raises without the new arguments"""
+    lock = h.lock(A, wait=0)
+    with other.lock(A):
+        assert lock.acquire(blocking=False) is None
+        assert lock.acquire(timeout=0) is None
+        assert lock.acquire(timeout=2) is None
+        assert asyncio.run(lock.acquire_async(blocking=False)) is None
+        with raises(NotAcquired):
+            lock.acquire()
+    assert lock.acquire(blocking=False)
+    lock.release()
+    assert lock.acquire(timeout=60)
+    with raises(NotAcquired, "deadlock"), h.lock(B):
+        h.lock(B).acquire(timeout=60)
+    with raises(TypeError, "timeout="):
+        lock.acquire(5)
+
+
+def test_name_of():
+    """takes strings and integers"""
+    assert name_of(42) == name_of("42")
+    with raises(TypeError, "str()"):
+        name_of(b"42")
+    with raises(ValueError):
+        name_of("\ud800")
+
+
+def read(wait=None):
+    with h.lock(A, shared=True, wait=wait):
+        return True
+
+
+async def test_nested_shared_lock():
+    """grants a nested shared lock with and without a waiting writer, but no other one"""
+
+    async def read_async():
+        async with h.lock(A, shared=True):
+            return True
+
+    async def read_in_every_form(outer):
+        assert read() and read(wait=0) and spawn(outer.wrap(read)).result()
+        assert await asyncio.create_task(read_async())
+        h.lock([A, B], shared=True).acquire().release()
+        with contextlib.ExitStack() as stack:
+            stack.enter_context(h.lock(A, shared=True))
+            assert read()
+
+    with h.lock(A, shared=True) as outer:
+        await read_in_every_form(outer)
+        writer = spawn(lambda: other.lock(A).acquire().release())
+        wait_for_queue(A)
+        await read_in_every_form(outer)
+        with raises(NotAcquired):
+            spawn(read, 0).result()
+    writer.result()
+
+
+def test_cycle_inside_a_nested_shared_lock():
+    """still detects a cycle through the outer hold"""
+
+    def write():
+        with other.lock(B), other.lock(A):
+            pass
+
+    with h.lock(A, shared=True):
+        writer = spawn(write)
+        until(lambda: view(A)["queueLength"] == 1)
+        with h.lock(A, shared=True), raises(NotAcquired, "deadlock"), h.lock(B):
+            pass
+    writer.result()
+
+
+if __name__ == "__main__":
+    run_named_test(globals())
