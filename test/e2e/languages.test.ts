@@ -34,9 +34,9 @@ async function send(method: string, url: string, body?: object): Promise<{ reado
   return (await response.json()) as { readonly waitedMs?: number };
 }
 
-/** Returns the example's source, from the page or from the file that the page links to. */
+/** Returns the example's source, from the page or from the file that the page links to. Skips excerpts. */
 function programIn(language: string, file: string): string {
-  const [, text] = new RegExp(`\`\`\`${language}\\n([^]*?)\`\`\``).exec(page) ?? [];
+  const [, text] = new RegExp(`(?<!-->\\n)\`\`\`${language}\\n([^]*?)\`\`\``).exec(page) ?? [];
   if (text !== undefined) return text;
   expect(page).toContain(`(../examples/${file})`);
   return readFileSync(join(root, "docs/examples", file), "utf8");

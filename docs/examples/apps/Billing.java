@@ -3,6 +3,7 @@ import com.example.holdfast.Hold;
 import com.example.holdfast.Holdfast;
 import com.example.holdfast.Job;
 import com.example.holdfast.LockRequest;
+import com.example.holdfast.Names;
 import java.io.IOException;
 import java.net.URI;
 import java.net.http.HttpClient;
@@ -57,7 +58,7 @@ class Billing {
   }
 
   private String sendInvoice(String day, int customer) throws IOException, InterruptedException {
-    return holdfast.withLock(LockRequest.of("customers/" + customer),
+    return holdfast.withLock(LockRequest.of("customers/" + Names.of(String.valueOf(customer))),
         hold -> call("POST", "invoices/" + day + "/" + customer + "?fence=" + hold.fence()));
   }
 

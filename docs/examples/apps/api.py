@@ -6,7 +6,7 @@ import contextlib
 from fastapi import Depends, FastAPI, HTTPException
 from shop import holdfast, post, send_invoices
 
-from holdfast import Hold, NotAcquired
+from holdfast import Hold, NotAcquired, name_of
 
 
 @contextlib.asynccontextmanager
@@ -17,7 +17,7 @@ async def lifespan(_):
 
 async def lock_order(order_id: int):
     try:
-        async with holdfast.lock(f"orders/{order_id}", wait=60) as hold:
+        async with holdfast.lock(f"orders/{name_of(order_id)}", wait=60) as hold:
             yield hold
     except NotAcquired:
         raise HTTPException(409, "The order is being changed.") from None

@@ -1,7 +1,7 @@
 // A NestJS service that ships orders and sends each day's invoices once.
 import { Controller, Injectable, Module, type OnApplicationShutdown, Param, Post } from "@nestjs/common";
 import { NestFactory } from "@nestjs/core";
-import { createHoldfast, type Lock } from "holdfast";
+import { createHoldfast, type Lock, nameOf } from "holdfast";
 
 async function post(path: string, { fence, signal }: Lock) {
   const response = await fetch(`${process.env.BACKEND_URL}/${path}?fence=${fence}`, {
@@ -27,7 +27,7 @@ class ShopController {
 
   @Post("orders/:id")
   ship(@Param("id") id: string) {
-    return this.locks.holdfast.withLock(`orders/${id}`, { waitMs: 60_000 }, (lock) =>
+    return this.locks.holdfast.withLock(`orders/${nameOf(id)}`, { waitMs: 60_000 }, (lock) =>
       post(`orders/${id}`, lock),
     );
   }
@@ -38,7 +38,9 @@ class ShopController {
     return holdfast.once("invoices", day, async (job) => {
       for (let customer = 0; customer < 10; customer++) {
         job.assertHeld();
-        await holdfast.withLock(`customers/${customer}`, (lock) => post(`invoices/${day}/${customer}`, lock));
+        await holdfast.withLock(`customers/${nameOf(String(customer))}`, (lock) =>
+          post(`invoices/${day}/${customer}`, lock),
+        );
       }
     });
   }

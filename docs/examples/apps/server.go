@@ -10,6 +10,8 @@ import (
 	"net/http"
 	"os"
 	"os/signal"
+	"strconv"
+	"strings"
 	"syscall"
 	"time"
 
@@ -51,7 +53,7 @@ func serve(server *http.Server, client *holdfast.Client) error {
 }
 
 func (s shop) ship(w http.ResponseWriter, r *http.Request) {
-	order := r.URL.Path[1:]
+	order := "orders/" + holdfast.NameOf(strings.TrimPrefix(r.URL.Path, "/orders/"))
 	if r.Method != http.MethodPost {
 		w.WriteHeader(http.StatusMethodNotAllowed)
 	} else if err := s.client.WithLock(r.Context(), order, post(order), holdfast.MaxWait(time.Minute)); err != nil {
@@ -80,7 +82,7 @@ func (s shop) sendInvoices(ctx context.Context) error {
 	_, err = s.client.Once(ctx, "invoices", day, func(ctx context.Context, _ *holdfast.Lock) error {
 		for customer := 0; customer < 10; customer++ {
 			send := post(fmt.Sprintf("invoices/%s/%d", day, customer))
-			if err := s.client.WithLock(ctx, fmt.Sprint("customers/", customer), send); err != nil {
+			if err := s.client.WithLock(ctx, "customers/"+holdfast.NameOf(strconv.Itoa(customer)), send); err != nil {
 				return err
 			}
 		}

@@ -4,7 +4,7 @@ import os
 import urllib.request
 from concurrent.futures import ThreadPoolExecutor
 
-from holdfast import Hold, Holdfast
+from holdfast import Hold, Holdfast, name_of
 
 holdfast = Holdfast(label="shop")
 
@@ -16,7 +16,7 @@ def post(path: str, hold: Hold) -> None:
 def send_invoices(day: str, job: Hold) -> None:
     def send(customer: int) -> None:
         job.check()
-        with holdfast.lock(f"customers/{customer}") as hold:
+        with holdfast.lock(f"customers/{name_of(customer)}") as hold:
             post(f"invoices/{day}/{customer}", hold)
 
     with ThreadPoolExecutor(4) as pool:

@@ -5,14 +5,14 @@ import os
 from celery import Celery, signals
 from shop import holdfast, post, send_invoices
 
-from holdfast import HoldfastError
+from holdfast import HoldfastError, name_of
 
 app = Celery("tasks", broker=os.environ["REDIS_URL"], backend=os.environ["REDIS_URL"])
 
 
 @app.task
 def orders(order_id):
-    with holdfast.lock(f"orders/{order_id}") as hold:
+    with holdfast.lock(f"orders/{name_of(order_id)}") as hold:
         post(f"orders/{order_id}", hold)
 
 

@@ -1,6 +1,6 @@
 // A BullMQ worker that ships orders and sends each day's invoices once.
 import { Worker } from "bullmq";
-import { createHoldfast } from "holdfast";
+import { createHoldfast, nameOf } from "holdfast";
 
 const holdfast = createHoldfast({ label: "worker" });
 
@@ -13,12 +13,14 @@ async function post(path, { fence, signal }) {
 }
 
 const handlers = {
-  orders: (id) => holdfast.withLock(`orders/${id}`, (lock) => post(`orders/${id}`, lock)),
+  orders: (id) => holdfast.withLock(`orders/${nameOf(id)}`, (lock) => post(`orders/${id}`, lock)),
   invoices: (day) =>
     holdfast.once("invoices", day, async (job) => {
       for (let customer = 0; customer < 10; customer++) {
         job.assertHeld();
-        await holdfast.withLock(`customers/${customer}`, (lock) => post(`invoices/${day}/${customer}`, lock));
+        await holdfast.withLock(`customers/${nameOf(String(customer))}`, (lock) =>
+          post(`invoices/${day}/${customer}`, lock),
+        );
       }
     }),
 };
