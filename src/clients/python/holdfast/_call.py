@@ -112,8 +112,12 @@ class Call:
                 self._has_listener = True
                 reason = reply.body.get("detail", f"{address.url} responded with {reply.status}")
                 rejection = reply if reply.is_permanent and not self._request.is_keepalive else rejection
-                if reply.body.get("reason") == "requests":  # A handshake would only add to the overload.
-                    target = address if time.monotonic() - self._begun < self._timeout * 3 / 4 else None
+                if reply.body.get("reason") == "requests":
+                    if self._submission is not None and self._submission.place is not None:
+                        self._end = max(self._end, self._submission.place.progressed_at + self._timeout)
+                    # A handshake would only add to the overload.
+                    has_time = self._end - self._request.held - time.monotonic() > self._timeout / 4
+                    target = address if has_time else None
                 elif reply.verdict is Verdict.REDIRECT:
                     target, reason = self._follow(address.url, reply)
                     if target is not None:

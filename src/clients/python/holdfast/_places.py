@@ -45,6 +45,11 @@ class Place(QueuedCall):
                 self.taken = AwaitableEvent()
             return self.taken
 
+    @property
+    def progressed_at(self) -> float:
+        """When an acquire last got a response, or never if the call has a time limit of its own."""
+        return self._places.served_at if self.deadline == math.inf else -math.inf
+
     def record_overload(self) -> None:
         with self._places.mutex:
             self._places.queue.record_overload()

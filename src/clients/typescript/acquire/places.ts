@@ -73,6 +73,12 @@ export class Place implements QueuedCall {
     );
   }
 
+  /** The time since an acquire last got a response, or Infinity if the call has a time limit of its own. */
+  get idleMs(): number {
+    const { clock, servedAtMs } = this.#shared;
+    return this.deadlineMs === undefined ? clock.now() - servedAtMs : Infinity;
+  }
+
   recordOverload(): void {
     this.#shared.queue.recordOverload();
   }

@@ -15,6 +15,10 @@ export class Submission implements TryObserver {
     return this.#place?.stalledMs ?? 0;
   }
 
+  get idleMs(): number {
+    return this.#place?.idleMs ?? Infinity;
+  }
+
   /** False if no try was sent, or if a node has rejected each one as overloaded before it could apply it. */
   get mayHaveApplied(): boolean {
     return this.#inDoubt > 0;

@@ -116,6 +116,7 @@ export class Call {
         continue;
       }
       if (failure.lacksTls === true && time.leftMs > 0 && addresses.maybeDropTls()) continue;
+      if (failure.reason === "requests") time.limitSpent(request.observer?.idleMs ?? Infinity);
       const pauseMs = attempt.isAbandoned ? 0 : this.pauseMsAfter(failure);
       failures.add(address.url, failure, { isCutShort, hasResponded: addresses.respondedAtMs !== undefined });
       const isPermanent = failures.haveAllFailedPermanently(addresses.usable.map(({ url }) => url));
@@ -289,6 +290,10 @@ class RequestTime {
 
   spend(ms: number): void {
     this.leftMs -= ms;
+  }
+
+  limitSpent(ms: number): void {
+    this.leftMs = Math.max(this.leftMs, this.totalMs - ms);
   }
 
   /**

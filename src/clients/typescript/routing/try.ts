@@ -54,6 +54,8 @@ export interface ApiRequest {
 export interface TryObserver {
   /** How much of the timeout the call queue has used up. */
   readonly stalledMs: number;
+  /** Limits how much of the timeout a back-off from a busy node has used up. */
+  readonly idleMs: number;
   /** True if no further try may start. Unlike an aborted signal, it lets the one in flight finish. */
   readonly isCancelled: boolean;
   recordSent(): void;

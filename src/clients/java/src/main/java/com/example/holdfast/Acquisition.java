@@ -146,7 +146,8 @@ final class Acquisition implements Recovery.Participant {
         submit(session, null);
       } else if (scope.isOpen()) {
         boolean isTimed = request.waitMs > 0 && request.waitMs != LockRequest.FOREVER;
-        long limitMs = Math.min(request.deadlineMs, isTimed ? Math.max(request.waitMs, FIRST_RESPONSE_MS) : Long.MAX_VALUE);
+        long waitMs = isTimed ? Math.max(request.waitMs, FIRST_RESPONSE_MS) : LockRequest.FOREVER;
+        long limitMs = Math.min(request.deadlineMs, waitMs);
         long deadline = limitMs == LockRequest.FOREVER ? CallQueue.NO_DEADLINE : begun + limitMs;
         client.cluster.places.take(begun, deadline, submission != null, scope, place -> handlePlace(session, place));
       }
@@ -177,7 +178,7 @@ final class Acquisition implements Recovery.Participant {
     Claim submitted = new Claim(session, request.toString(), joined);
     Scope requests = scope.child();
     claim = submitted;
-    submission = new Submission(place);
+    submission = new Submission(place, request.waitMs == 0);
     acks = List.of();
     attempt = requests;
     session.claims.add(claim);

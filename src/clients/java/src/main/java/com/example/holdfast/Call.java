@@ -43,6 +43,8 @@ class Call {
   /** Some endpoint has done more than refuse the connection. */
   private boolean hasListener;
   private boolean isLastTry;
+  /** The last failure was that of a busy node, and the caller is willing to wait. */
+  private boolean isBackingOff;
 
   Call(Cluster cluster, Request request, Scope parent, Consumer<Response> then) {
     this.cluster = cluster;
@@ -134,7 +136,8 @@ class Call {
     }
     if (isLastTry && response.verdict != Verdict.FINAL) {
       giveUp();
-    } else if (response.reason().equals("version") && !isLastTry && Clock.now() - begun < Math.min(timeoutMs - RETRY_MS, 5_000)) {
+    } else if (response.reason().equals("version") && !isLastTry
+        && Clock.now() - begun < Math.min(timeoutMs - RETRY_MS, 5_000)) {
       target = address;
       scope.after(RETRY_MS, this::enqueue); // A new cluster rejects newer fields until all members have reported.
     } else if (lacksLeader(response)) {
@@ -148,7 +151,10 @@ class Call {
     } else if (response.verdict == Verdict.REDIRECT) {
       follow(address.url, response);
     } else {
-      if (response.reason().equals("requests") && Clock.now() - begun < timeoutMs / 4 * 3) {
+      boolean isBusy = response.reason().equals("requests");
+      isBackingOff = isBusy && request.submission != null && request.submission.mayWait;
+      long since = isBackingOff ? Math.max(begun, cluster.dispatcher.servedAt) : begun;
+      if (isBusy && Clock.now() - since < timeoutMs / 4 * 3) {
         target = address; // A handshake would only add to the overload.
       }
       handleFailure(address.url, response);
@@ -281,9 +287,9 @@ class Call {
   }
 
   private void handleTimeout() {
-    // Time in the queue counts only while no other request completes.
+    // Time in the queue, or in a back-off, counts only while no other request completes.
     long leftMs = cluster.dispatcher.servedAt + timeoutMs - Clock.now();
-    if (request.isQueued() && request.timeoutMs == 0 && failure == null && leftMs > 0) {
+    if (request.isQueued() && request.timeoutMs == 0 && (failure == null || isBackingOff) && leftMs > 0) {
       scope.after(leftMs, this::handleTimeout);
       return;
     }

@@ -6,11 +6,14 @@ import java.util.function.Consumer;
 final class Submission {
   /** Null for a nested call. */
   final Places.Place place;
+  /** False for a try-lock or a nested call. */
+  final boolean mayWait;
 
   private int inDoubt;
 
-  Submission(Places.Place place) {
+  Submission(Places.Place place, boolean isTryLock) {
     this.place = place;
+    mayWait = place != null && !isTryLock;
   }
 
   /**
