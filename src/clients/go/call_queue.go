@@ -10,7 +10,7 @@ import (
 )
 
 const (
-	placesMin, placesMax = 16, 512
+	placesMin, placesInitial, placesMax = 16, 128, 512
 	// responsesPerPlace is the number of responses that add a place, whereas one sign of overload removes one.
 	responsesPerPlace = 8
 	// giveUpValidity is how long a caller that gave up suggests that others will too.
@@ -31,14 +31,14 @@ type callQueue struct {
 	waiting list.List
 	late    list.List // Passed over, because they would probably miss their deadlines.
 	taken   int
-	removed float64 // The number of places below placesMax.
+	added   float64 // The number of places above placesInitial, or below if it is negative.
 
 	gaveUpAt    time.Time
 	canceledAge time.Duration // Of the last call that was canceled before its deadline, at canceledAt.
 	canceledAt  time.Time
 }
 
-func (q *callQueue) places() int { return placesMax - int(math.Ceil(q.removed)) }
+func (q *callQueue) places() int { return placesInitial + int(math.Floor(q.added)) }
 
 // add puts a call that has had a place before ahead of those that have not.
 func (q *callQueue) add(c *queuedCall, isRetry bool) {
@@ -112,9 +112,14 @@ func (q *callQueue) recordGiveUp(c *queuedCall, now time.Time) {
 	}
 }
 
-func (q *callQueue) recordOverload() { q.removed = min(q.removed+1, placesMax-placesMin) }
+func (q *callQueue) recordOverload() { q.added = max(q.added-1, placesMin-placesInitial) }
 
-// recordResponse follows an acquire's final response.
-func (q *callQueue) recordResponse() { q.removed = max(q.removed-1.0/responsesPerPlace, 0) }
+// recordResponse follows an acquire's final response. Beyond the initial places, it counts only if a call waits: unused places would let a
+// later burst flood the leader.
+func (q *callQueue) recordResponse() {
+	if q.added < 0 || q.retries.Len()+q.waiting.Len()+q.late.Len() > 0 {
+		q.added = min(q.added+1.0/responsesPerPlace, placesMax-placesInitial)
+	}
+}
 
 func (q *callQueue) free() { q.taken-- }

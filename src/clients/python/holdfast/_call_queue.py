@@ -10,6 +10,7 @@ from collections import OrderedDict
 from typing import Generic, TypeVar
 
 _PLACES_MIN = 16
+_PLACES_INITIAL = 128
 _RESPONSES_PER_PLACE = 8  # This many add a place, whereas one sign of overload removes one.
 _GIVE_UP_VALID_SECONDS = 1.0  # How long a caller that gave up suggests that others will too.
 
@@ -30,7 +31,7 @@ class CallQueue(Generic[C]):
         self._retries: OrderedDict[C, None] = OrderedDict()  # Calls that have had a place before.
         self._waiting: OrderedDict[C, None] = OrderedDict()
         self._late: OrderedDict[C, None] = OrderedDict()  # They would probably miss their deadlines.
-        self._places_max = self._places = float(places_max)
+        self._places_max, self._places = places_max, float(min(places_max, _PLACES_INITIAL))
         self._gave_up_at = -math.inf
         # The age of the last call that was canceled before its deadline.
         self._canceled_age, self._canceled_at = 0.0, -math.inf
@@ -96,7 +97,9 @@ class CallQueue(Generic[C]):
 
     def record_response(self) -> None:
         """Follows an acquire's final response."""
-        self._places = min(self._places + 1 / _RESPONSES_PER_PLACE, self._places_max)
+        # Unused places would let a later burst flood the leader.
+        if self._places < _PLACES_INITIAL or self._retries or self._waiting or self._late:
+            self._places = min(self._places + 1 / _RESPONSES_PER_PLACE, self._places_max)
 
     def free(self, call: C) -> None:
         self.taken.discard(call)

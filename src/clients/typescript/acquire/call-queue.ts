@@ -4,7 +4,7 @@
  */
 import { LinkedList, type ListNode } from "../../../base/linked-list.ts";
 
-const [placesMin, placesMax] = [16, 512];
+const [placesMin, placesInitial, placesMax] = [16, 128, 512];
 /** This many responses add a place, whereas one sign of overload removes one. */
 const responsesPerPlace = 8;
 /** How long a caller that gave up suggests that others will too. */
@@ -25,7 +25,7 @@ export class CallQueue<Entry extends QueuedCall> {
   readonly #late = new LinkedList<Entry>();
   readonly #positions = new Map<Entry, readonly [LinkedList<Entry>, ListNode<Entry>]>();
   #taken = 0;
-  #places = placesMax;
+  #places = placesInitial;
   #gaveUpAtMs = Number.NEGATIVE_INFINITY;
   /** The age of the last call that was canceled before its deadline, at `#canceledAtMs`. */
   #canceledAgeMs = 0;
@@ -100,6 +100,8 @@ export class CallQueue<Entry extends QueuedCall> {
 
   /** Follows an acquire's final response, or the report that a node has queued it. */
   recordResponse(): void {
+    // Unused places would let a later burst flood the leader.
+    if (this.#places >= placesInitial && this.#positions.size === 0) return;
     this.#places = Math.min(this.#places + 1 / responsesPerPlace, placesMax);
   }
 

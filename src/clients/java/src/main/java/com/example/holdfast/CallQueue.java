@@ -12,6 +12,7 @@ final class CallQueue<E extends CallQueue.Entry> {
   static final long NO_DEADLINE = Long.MAX_VALUE;
 
   private static final int PLACES_MIN = 16;
+  private static final int PLACES_INITIAL = 128;
   private static final int PLACES_MAX = 512;
   /** This many responses add a place, whereas one sign of overload removes one. */
   private static final double RESPONSES_PER_PLACE = 8;
@@ -35,7 +36,7 @@ final class CallQueue<E extends CallQueue.Entry> {
   /** Passed over, because they would probably miss their deadlines. */
   private final Set<E> late = new LinkedHashSet<>();
   private int taken;
-  private double places = PLACES_MAX;
+  private double places = PLACES_INITIAL;
   private long gaveUpAt = Long.MIN_VALUE / 2;
   /** The age of the last call that was canceled before its deadline, at {@link #canceledAt}. */
   private long canceledAgeMs;
@@ -116,7 +117,10 @@ final class CallQueue<E extends CallQueue.Entry> {
 
   /** Follows an acquire's final response. */
   void recordResponse() {
-    places = Math.min(places + 1 / RESPONSES_PER_PLACE, PLACES_MAX);
+    // Unused places would let a later burst flood the leader.
+    if (places < PLACES_INITIAL || retries.size() + waiting.size() + late.size() > 0) {
+      places = Math.min(places + 1 / RESPONSES_PER_PLACE, PLACES_MAX);
+    }
   }
 
   void free() {
