@@ -140,7 +140,7 @@ func (s *session) addAcks(body map[string]any) {
 	}
 }
 
-// restoreAcks takes back those of a request that no node has applied.
+// restoreAcks keeps those of a request that no node has applied, for the next request.
 func (s *session) restoreAcks(body map[string]any) {
 	acks, _ := body["acks"].([]int64)
 	s.mutex.Lock()

@@ -131,21 +131,21 @@ export const callQueue: readonly Scenario[] = [
     needs: ["crowd"],
     async run(scene) {
       const { client, gateway } = await Gateway.start(scene, { timeoutMs: 3_000 });
-      const [patient, hasty, last] = [scene.name("patient"), scene.name("hasty"), scene.name("last")];
-      const rejected = new Set([patient, hasty, last]);
+      const [first, tried, last] = [scene.name("first"), scene.name("tried"), scene.name("last")];
+      const rejected = new Set([first, tried, last]);
       gateway.intercept = (request) => {
         if (request.isBatch) return problem(413, "too-large"); // Its operations are retried alone.
         return rejected.has(request.operations[0]?.lock ?? "") ? overloaded : request.forward();
       };
-      const calls = [client.request(patient), client.request(last)] as const;
+      const calls = [client.request(first), client.request(last)] as const;
       await scene.until("the first tries", () => gateway.operations.length > 1);
-      const tryLock = client.request(hasty, { waitMs: 0 });
+      const tryLock = client.request(tried, { waitMs: 0 });
       const completeOne = async (): Promise<unknown> =>
         client.release(await client.lock(scene.name("other")));
       while (!client.replies.has(tryLock.id)) await Promise.all([completeOne(), pause(100)]);
 
       await completeOne();
-      rejected.delete(patient);
+      rejected.delete(first);
 
       await succeeded(calls[0]);
       expect((await tryLock.reply).error).toBeDefined();

@@ -25,7 +25,7 @@ class Places:
 
 
 class Place(QueuedCall):
-    """One call's place. Each of its claims takes it anew."""
+    """One call's place. Each of its claims takes it again."""
 
     def __init__(self, places: Places, since: float, deadline: float) -> None:
         super().__init__(since, deadline)

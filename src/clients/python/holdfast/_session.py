@@ -139,7 +139,7 @@ class Session:
         return {"acks": acks} if acks else {}
 
     def restore_acks(self, fields: Json) -> None:
-        """Takes back those of a request that no node has applied."""
+        """Keeps those of a request that no node has applied, for the next request."""
         self._acks.extend(fields.get("acks", ()))
 
     def add(self, claim: Claim) -> None:

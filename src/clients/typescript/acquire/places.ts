@@ -31,7 +31,7 @@ export class Places {
   }
 }
 
-/** One call's place. Each of its claims takes it anew. */
+/** One call's place. Each of its claims takes it again. */
 export class Place implements QueuedCall {
   readonly sinceMs: number;
   readonly deadlineMs: number | undefined;

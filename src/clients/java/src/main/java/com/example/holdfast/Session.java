@@ -95,7 +95,7 @@ final class Session {
     return taken;
   }
 
-  /** Takes back those of a request that no node has applied. */
+  /** Keeps those of a request that no node has applied, for the next request. */
   void restoreAcks(List<Long> taken) {
     acks.addAll(taken);
   }
