@@ -218,7 +218,7 @@ func (n *nodes) recordResponse(t *try, result response) {
 	if isView {
 		n.adoptMembers(result.clusterView)
 	}
-	if result.verdict == redirected || result.Code == "no-leader" || isView && result.Leader == "" {
+	if result.verdict == redirected || result.Code == "no-leader" || result.Code == "indeterminate" || isView && result.Leader == "" {
 		if t.hasRotated = a.mayRotate(time.Now()); t.hasRotated {
 			n.demote(&t.route)
 			n.connections.closeIdle(a.url, time.Now())

@@ -184,7 +184,8 @@ class Transport:
             shows_load = self.table.was_quiet or not request.is_discovery
             if shows_load and (is_final or reply.body.get("code") == "overloaded"):
                 self.table.record_load(is_final, request.is_background, now)
-        is_leaderless = reply.body.get("code") == "no-leader" or (is_view and "leader" not in reply.body)
+        code = reply.body.get("code")
+        is_leaderless = code in ("no-leader", "indeterminate") or (is_view and "leader" not in reply.body)
         attempt.has_rotated = (is_leaderless or reply.verdict is Verdict.REDIRECT) and address.may_rotate(now)
         if attempt.has_rotated:
             self._avoid_node(attempt, math.inf)

@@ -237,7 +237,8 @@ final class Try {
     if (isView) {
       nodes.adoptMembers(response.body);
     }
-    boolean lacksLeader = isLeaderlessView || response.verdict == Verdict.REDIRECT || response.hasCode("no-leader");
+    boolean lacksLeader = isLeaderlessView || response.verdict == Verdict.REDIRECT
+        || response.hasCode("no-leader", "indeterminate");
     response.hasRotated = lacksLeader && address.mayRotate(now);
     if (response.hasRotated) {
       avoidConnections(Long.MAX_VALUE);
