@@ -30,6 +30,7 @@ from ._transport import Abandoned, Transport
 
 _ATTEMPT_SECONDS = 6.0  # An overdue try has a second more, in which another node may explain it.
 _SEARCH_SECONDS = 1.0
+_SHORT_OF_TIME_SECONDS = 2.0
 
 
 class Routing(NamedTuple):
@@ -180,7 +181,9 @@ class Call:
             return 0
         body, self._failing_since = reply.body if reply else {}, min(self._failing_since, time.monotonic())
         # A node without a leader may be the only one, so its advice does not delay the search for another.
-        is_searching = table.was_quiet and time.monotonic() - self._failing_since < _SEARCH_SECONDS
+        # In a cluster that may be busy, the pause spreads a fleet's handshakes, if the request can afford it.
+        may_hurry = table.was_quiet or self._end - time.monotonic() <= _SHORT_OF_TIME_SECONDS
+        is_searching = may_hurry and time.monotonic() - self._failing_since < _SEARCH_SECONDS
         lacks_leader = body.get("code") in ("no-leader", "indeterminate")
         return backoff_seconds(
             self._pauses, 0 if is_searching and lacks_leader else body.get("retryAfterMs", 0)

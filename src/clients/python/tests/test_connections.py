@@ -7,7 +7,7 @@ import sys
 import pytest
 from mock_nodes import mock_cluster, transport_of
 
-from holdfast import _lookup
+from holdfast import _call, _lookup
 from holdfast._addresses import State
 
 pytestmark = pytest.mark.pure
@@ -38,6 +38,19 @@ def test_resends_to_another_address_than_the_one_that_is_being_dialed(monkeypatc
         assert nodes.request("GET", "/v1/locks/a")[0] == 200
 
         assert dialed[:2] == [dead, node.server_address]
+
+
+@pytest.mark.parametrize(("timeout", "obeys"), [(2, False), (60, True)])
+def test_a_new_client_skips_the_advised_pause_only_if_it_is_short_of_time(monkeypatch, timeout, obeys):
+    pauses, failures = [], [{"status": 503, "code": "no-leader", "retryAfterMs": 500}]
+    monkeypatch.setattr(_call.Call, "_sleep", lambda _, seconds: pauses.append(seconds))
+    with mock_cluster(3) as (nodes, mocks):
+        for node in mocks:
+            node.script = lambda _: failures.pop() if failures else None
+
+        assert nodes.request("GET", "/v1/locks/a", timeout=timeout)[0] == 200
+
+        assert [pause >= 0.5 for pause in pauses] == [obeys]
 
 
 def test_reports_that_a_silently_resent_request_may_still_succeed():

@@ -51,6 +51,7 @@ export const redirectsMax = 5;
 export const defaultRefusedRounds = 7;
 const defaultPerTryMs = 5000;
 const searchMs = 1_000;
+const shortOfTimeMs = 2_000;
 
 /** The explanation for a session that was lost with its cluster. */
 export const replacedDetail = "The cluster was restored from a backup or replaced, which ended its sessions.";
@@ -159,9 +160,11 @@ export class SendLoop {
     const { addresses } = this.#routing;
     const { table, host } = addresses;
     // This may be the only node without a leader, so at first its `retryAfterMs` does not delay a try at another.
+    // In a cluster that may be busy, the pause spreads a fleet's handshakes, but only if the request can afford it.
     this.#failingSinceMs ??= addresses.nowMs();
+    const mayHurry = table.wasQuiet || this.#time.leftMs <= shortOfTimeMs;
     const isSearching =
-      lacksLeader(failure) && table.wasQuiet && addresses.nowMs() - this.#failingSinceMs < searchMs;
+      lacksLeader(failure) && mayHurry && addresses.nowMs() - this.#failingSinceMs < searchMs;
     const retryAfterMs = isSearching ? undefined : failure.retryAfterMs;
     const [{ count }, candidates] = [this.#failures, table.candidates(false)];
     const pauseMs = backoffMs({ pauses: Math.floor(count / candidates.length), retryAfterMs });

@@ -66,6 +66,33 @@ const refuseConnection = (): Promise<never> =>
   Promise.reject(Object.assign(new Error("refused"), { code: "ECONNREFUSED", isSent: false }));
 const ok: ClientHttpResponse = { status: 200, headers: { "holdfast-node": "n1" }, text: "{}" };
 
+describe("a new client whose first two nodes are cut off from the leader", () => {
+  async function triesWithin(timeoutMs: number): Promise<number[]> {
+    const text = JSON.stringify({ code: "no-leader", detail: "No leader.", retryAfterMs: 500 });
+    const [startMs, tries] = [Date.now(), [] as number[]];
+    const exchange: ClientHost["exchange"] = async (url) => {
+      if (!url.endsWith(listLocks.path) || tries.push(Date.now() - startMs) > 2) return ok;
+      await new Promise((resolve) => setTimeout(resolve, 600));
+      return { ...ok, status: 503, text };
+    };
+    const requests = createRequests({ endpoints: three, timeoutMs, host: { ...fakeTimeHost, exchange } });
+
+    const response = requests.request(listLocks).catch((error: unknown) => error);
+    await vi.advanceTimersByTimeAsync(timeoutMs);
+
+    expect(await response).toMatchObject({ status: 200 });
+    return tries;
+  }
+
+  it("reaches the third within a timeout of 2 s", async () => {
+    expect(await triesWithin(2_000)).toHaveLength(3);
+  });
+
+  it("obeys retryAfterMs if it has the time, so that a fleet spreads its handshakes", async () => {
+    expect(await triesWithin(10_000)).toEqual([0, 1_100, 2_200]);
+  });
+});
+
 describe("when every endpoint refuses connections", () => {
   it("a request to configured endpoints succeeds at a sidecar that starts 8 s late", async () => {
     let isUp = false;
