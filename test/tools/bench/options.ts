@@ -50,7 +50,16 @@ const workloads = {
   churn,
 };
 
-const readmeWorkloads = ["cycles", "cycles:clients=1", "hand-offs", "failover", "fleet", "idle"];
+const readmeWorkloads = [
+  "cycles",
+  "cycles:clients=1",
+  "callers",
+  "hand-offs",
+  "overload:rounds=3",
+  "failover",
+  "fleet",
+  "idle",
+];
 
 export const help = `npm run bench -- [WORKLOAD[:SETTINGS]...] [options]
 
