@@ -1,4 +1,4 @@
-// java -cp holdfast-client-0.7.0.jar Nightly.java
+// java -cp holdfast-client-0.8.0.jar Nightly.java
 import com.example.holdfast.Hold;
 import com.example.holdfast.Holdfast;
 

@@ -5,7 +5,7 @@
 
   <groupId>com.example.holdfast</groupId>
   <artifactId>holdfast-client</artifactId>
-  <version>0.7.0</version>
+  <version>0.8.0</version>
 
   <name>Holdfast client</name>
   <description>Locks, semaphores, leader election and run-once jobs on a Holdfast cluster</description>
