@@ -92,6 +92,10 @@ export async function open(
         return fail(error as Error);
       }
       outgoing.once("socket", (socket) => {
+        // Deno resends a request whose reused connection broke, which would hide that a node may have applied it.
+        outgoing?.once("socket", () =>
+          fail(Object.assign(new Error("socket hang up"), { code: "ECONNRESET" })),
+        );
         if (isIdle === true) socket.unref();
         dial.watch(socket);
         recordUse(socket);
