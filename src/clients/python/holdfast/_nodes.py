@@ -42,6 +42,7 @@ class Nodes:
         known = self._endpoints = Endpoints(list_endpoints(endpoints), bool(token or token_file or ca))
         self._timeout = DEFAULT_TIMEOUT_SECONDS if timeout is None else timeout
         self._outage: tuple[float, str] | None = None  # The last timeout, unless a node has responded since.
+        self._served_at = -math.inf  # A timeout is no sign of an outage if others were served meanwhile.
         credentials = Credentials(token, ca, token_file, self._timeout)
         credentials.load()
 
@@ -137,7 +138,7 @@ class Nodes:
         submission: Submission | None = None,
     ) -> tuple[str, Reply]:
         """Also returns the address that has served the request, if one has."""
-        routing, outage = self._routing.get(), self._outage
+        routing, outage, served_at = self._routing.get(), self._outage, self._served_at
         if outage is not None and submitted_at.get() < outage[0]:
             # This job has queued behind one that timed out. Without this, the timeouts would add up.
             raise Unavailable("unavailable", outage[1])
@@ -151,10 +152,10 @@ class Nodes:
             is_exempt = has_place or request.held or request.is_discovery or request.path == "/v1/sessions"
             reply = call.run() if is_exempt else _run_with_permit(call, permits, seconds)
         except HoldfastError as error:
-            if error.code == "unavailable" and seconds == self._timeout:
+            if error.code == "unavailable" and seconds == self._timeout and self._served_at == served_at:
                 self._outage = time.monotonic(), str(error)
             raise
-        self._outage = None
+        self._outage, self._served_at = None, time.monotonic()
         if reply.status >= 300:
             return "", reply
         routing.discovery.maintain(call.attempt, reply)

@@ -1,14 +1,16 @@
 """Tests connections that break, and addresses that drop packets."""
 
 import contextlib
+import contextvars
 import socket
 import sys
 
 import pytest
 from mock_nodes import mock_cluster, transport_of
 
-from holdfast import _call, _lookup
+from holdfast import Unavailable, _call, _lookup
 from holdfast._addresses import State
+from holdfast._concurrency import Job
 
 pytestmark = pytest.mark.pure
 
@@ -51,6 +53,29 @@ def test_a_new_client_skips_the_advised_pause_only_if_it_is_short_of_time(monkey
         assert nodes.request("GET", "/v1/locks/a", timeout=timeout)[0] == 200
 
         assert [pause >= 0.5 for pause in pauses] == [obeys]
+
+
+@pytest.mark.parametrize("serves_others", [False, True])
+def test_a_timeout_fails_the_jobs_behind_it_only_if_no_other_request_is_served(serves_others):
+    with mock_cluster(1) as (nodes, [node]):
+        nodes._timeout = 1
+
+        def script(request):
+            if not request.path.endswith("/rejected"):
+                return None
+            if serves_others:
+                nodes.request("GET", "/v1/locks/other", timeout=30)
+            return {"status": 503, "code": "overloaded"}
+
+        node.script = script
+        queued = Job(lambda: nodes.request("GET", "/v1/locks/queued", timeout=30))
+        with pytest.raises(Unavailable):
+            nodes.request("GET", "/v1/locks/rejected")
+
+        contextvars.Context().run(queued.run)
+
+        with contextlib.nullcontext() if serves_others else pytest.raises(Unavailable):
+            assert queued.wait()[0] == 200
 
 
 def test_reports_that_a_silently_resent_request_may_still_succeed():
