@@ -40,7 +40,7 @@ describe("fencing", () => {
     } as const;
     const rules = new Set<string | undefined>();
     let rejected = 0;
-    for (let seed = 6; seed < 6 + scaled(6); seed++) {
+    for (let seed = 18; seed < 18 + scaled(6); seed++) {
       rules.add((await run(seed, { plan: { ...plan, isFenced: false } })).violation?.rule);
       const fenced = await run(seed, { plan });
       expect(fenced.violation?.message, `seed ${seed}`).toBeUndefined();
