@@ -51,6 +51,7 @@ export const releases: readonly string[] = [
   "f73ec4b8",
   "e2ef95a1",
   "1b1a022e",
+  "6a1fcc72",
 ];
 
 /**

@@ -1,0 +1,1 @@
+../../f73ec4b8/programs/api.ts

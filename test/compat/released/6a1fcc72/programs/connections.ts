@@ -1,0 +1,1 @@
+../../0810776a/programs/connections.ts

@@ -1,0 +1,1 @@
+../../e2ef95a1/programs/counter.mjs

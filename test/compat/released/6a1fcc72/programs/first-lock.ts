@@ -1,0 +1,1 @@
+../../9d60ed4/programs/first-lock.ts
