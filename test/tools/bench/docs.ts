@@ -11,7 +11,9 @@ import { type BenchResult, formatComparison, formatTable, type Series } from "./
 const headlines = {
   "Cycles per second, 64 clients": ["cycles", "per second"],
   "Cycles per second, 1 client": ["cycles:clients=1", "per second"],
+  "Cycles per second, 256 callers on one client": ["callers", "per second"],
   "Hand-offs per second, 16 clients": ["hand-offs", "per second"],
+  "Overload: completed calls per second": ["overload:rounds=3", "completed per second"],
   "Leader killed: ms without a grant": ["failover", "no grant (ms)"],
   "1,000 clients start: seconds to the last grant": ["fleet", "last grant (s)"],
   "1,000 idle holders: millicores": ["idle", "CPU (millicores)"],
