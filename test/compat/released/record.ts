@@ -9,6 +9,7 @@ import { execFileSync } from "node:child_process";
 import { cpSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { present } from "../../../src/base/assert.ts";
 import { buildJar } from "../../interop/java/java.ts";
 import { surfaceOf } from "../../interop/java/surface.ts";
 import { chartSurface, goSurface, pythonSurface } from "../../interop/surfaces.ts";
@@ -51,8 +52,9 @@ function recordClients(folder: string): void {
   writeLines(join(folder, "clients/python.txt"), pythonSurface(root));
   writeLines(join(folder, "clients/go.txt"), goSurface(root));
   writeLines(join(folder, "java.txt"), surfaceOf(buildJar()));
-  const goExample = /```go\n([^]*?)```/.exec(readFileSync(join(root, "docs/reference/go.md"), "utf8"))?.[1];
-  writeFileSync(join(folder, "clients/nightly.go"), goExample ?? "");
+  const goPage = readFileSync(join(root, "docs/reference/go.md"), "utf8");
+  const goProgram = /```go\n(package main\n[^]*?)```/.exec(goPage)?.[1];
+  writeFileSync(join(folder, "clients/nightly.go"), present(goProgram, "a whole program in go.md"));
 }
 
 function writeLines(path: string, lines: readonly string[]): void {
