@@ -216,6 +216,34 @@ describe.concurrent("a run", () => {
     expect([code, eventsOf(stderr).find(({ event }) => event === "exited")?.["signal"]]).toEqual([90, null]);
   });
 
+  test("that froze before telling its watchdog of a renewal lets its command clean up", async () => {
+    const freezeOnRenewal = `import { Socket } from "node:net";
+      const { write } = Socket.prototype;
+      let firstMs;
+      Socket.prototype.write = function (text, ...rest) {
+        const deadlineMs = Number(/^\\norders .*"deadlineMs":([0-9]+)/.exec(text)?.[1]);
+        firstMs ||= deadlineMs;
+        if (deadlineMs > firstMs + 1_000) {
+          firstMs = Infinity;
+          process.kill(process.pid, "SIGSTOP");
+        }
+        return write.call(this, text, ...rest);
+      };`;
+    const job = await startJob((name) => [...plain(name), "--grace", "10s", "--lock-delay", "10s"], {
+      before: "echo $$ > command",
+      environment: { NODE_OPTIONS: `--import data:text/javascript,${encodeURIComponent(freezeOnRenewal)}` },
+    });
+    const command = Number(readFileSync(job.path("command"), "utf8"));
+    await until(() => readFileSync(`/proc/${command}/stat`, "latin1").includes(") T "));
+
+    signal(job.pid, "SIGCONT");
+    await until(() => readFileSync(job.path("ledger"), "utf8").includes("term"));
+    writeFileSync(job.path("done"), "");
+
+    const { code, stderr } = await job.running.ended;
+    expect([code, eventsOf(stderr).find(({ event }) => event === "exited")?.["signal"]]).toEqual([90, null]);
+  });
+
   test("releases its lock despite a full pipe, and then stops waiting for the reader on TERM", async () => {
     const job = await startJob(plain, stalled);
     const { child } = job.running;

@@ -161,7 +161,15 @@ class Supervisor {
     const nowMs = this.#session.clock.now();
     if (statusOf({ own, others }).kind === "held") this.#jumps.sawGood();
     const revoke = this.#session.revokeOf(hold.claimId);
-    return { nowMs, own, others, revoke, jumpedMs: this.#jumps.jumpedMs(), isGone: () => group.isGone() };
+    return {
+      nowMs,
+      own,
+      others,
+      revoke,
+      jumpedMs: this.#jumps.jumpedMs(),
+      hasWatchdogExpired: group.hasWatchdogExpired(),
+      isGone: () => group.isGone(),
+    };
   }
 
   #perform(action: Action): void {

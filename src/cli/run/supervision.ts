@@ -63,6 +63,7 @@ export interface Observation {
   readonly revoke: Revoke | undefined;
   /** How far the wall clock has jumped since the lease was last seen valid. */
   readonly jumpedMs: number;
+  readonly hasWatchdogExpired: boolean;
   /** Returns true if all processes have exited. A function, because it may scan the process table. */
   readonly isGone: () => boolean;
 }
@@ -178,7 +179,8 @@ function enforceDeadlines(state: SupervisionState, seen: Observation): Step {
     leftMs: status.untilMs - seen.nowMs,
   } as const;
   const actions = isInJeopardy === state.isInJeopardy ? [] : [report(notice)];
-  return chain({ state: { ...state, isInJeopardy }, actions }, seen, [applyRevoke, enforceLimit, maybeKill]);
+  const rules = [applyRevoke, enforceLimit, followWatchdog, maybeKill];
+  return chain({ state: { ...state, isInJeopardy }, actions }, seen, rules);
 }
 
 /** Returns the first dependency that has ended, or else the run's own claim. */
@@ -228,6 +230,18 @@ function enforceLimit(state: SupervisionState, { nowMs }: Observation): Step {
   if (phase.kind !== "running" || state.leftoversKillAtMs !== undefined) return stay(state);
   if (limit === undefined || nowMs < limit.signalAtMs) return stay(state);
   return becomeTerminating(state, limitCauseOf(state), limit.killAtMs, nowMs);
+}
+
+/**
+ * The watchdog misses a renewal that arrives just as the run freezes, so it can expire while the lease is valid. Its
+ * KILL cannot be cancelled, and may come before the run's own.
+ */
+function followWatchdog(state: SupervisionState, seen: Observation): Step {
+  if (!seen.hasWatchdogExpired || killTimeOf(state) !== Infinity || seen.isGone()) return stay(state);
+  const { nowMs, own, others } = seen;
+  const { killAtMs: latestMs } = terminationOf(state, [own, ...others]);
+  const atMs = Math.min(nowMs + clipGrace(state.rules.graceMs, state.rules.lockDelayMs), latestMs);
+  return becomeTerminating(state, { kind: "lost", over: { kind: "lapsed" }, isOwnLease: false }, atMs, nowMs);
 }
 
 function becomeTerminating(state: SupervisionState, cause: EndCause, atMs: number, nowMs: number): Step {

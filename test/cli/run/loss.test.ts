@@ -366,6 +366,17 @@ describe("the watchdog", () => {
       expect([await world.until(run.ended), run.sent("note")]).toEqual([exitCode, []]);
     },
   );
+
+  it("that has missed a renewal makes the run signal its command, and release once it has exited", async () => {
+    const run = await startRun(world, "run a --once monday", { stopMs: 3_000 });
+
+    run.command.hasWatchdogExpired = () => true;
+
+    expect([await world.until(run.ended), run.sent("note")]).toEqual([90, []]);
+    expect(Object.keys(run.command.signaledAtMs)).toEqual(["SIGTERM", "SIGCONT"]);
+    expect(deletesOf(run).every(({ atMs }) => atMs >= run.command.span.endMs)).toBe(true);
+    expect(await world.lock("a")).toMatchObject({ state: "free" });
+  });
 });
 
 describe("the hand-back", () => {

@@ -128,6 +128,7 @@ export class VirtualCommand implements RunningCommand {
   readonly pid = 2 ** 30;
   readonly ended: Promise<ChildEnd>;
   readonly wasBroadcast = async () => false;
+  hasWatchdogExpired = () => false;
   endWatch = async () => false;
   isWatched = true;
   readonly launch: Launch;

@@ -33,6 +33,8 @@ export interface RunningCommand {
   readonly ended: Promise<ChildEnd>;
   /** Returns true if the signal that this process has just received has also reached the command. */
   wasBroadcast(): Promise<boolean>;
+  /** Returns true if the watchdog has found the run frozen. It then stops the command, and later kills it. */
+  hasWatchdogExpired(): boolean;
   /** Ends the shells that accompany the command. Returns true if the watchdog has stopped the command. */
   endWatch(): Promise<boolean>;
   signal(signal: NodeJS.Signals): void;
@@ -136,6 +138,7 @@ function childOf(
     pid,
     ended,
     wasBroadcast: () => broadcasts.wasBroadcast(members()),
+    hasWatchdogExpired: () => watchdog.hasExpired,
     endWatch: async () => (await Promise.all([watchdog.end(), broadcasts.end()]))[0],
     signal: (signal) => {
       tree.signal(signal);
