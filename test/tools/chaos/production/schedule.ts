@@ -4,7 +4,7 @@
  * lane too, so that their load does not add up.
  */
 import { createPrng, type Prng } from "../../../../src/base/prng.ts";
-import { pause } from "../../../support/wait.ts";
+import { pause, until } from "../../../support/wait.ts";
 import { shuffled } from "../schedule.ts";
 import { brokenPolls, overload } from "./busy-leader.ts";
 import type { ScheduledEvent, World } from "./events.ts";
@@ -78,6 +78,7 @@ const healthy: ScheduledEvent = {
   impact: "none",
   async run({ site, workload, violations }) {
     workload.isHealthy = true;
+    await until(() => !workload.isRetryPending);
     await pause(alertsSettleMs);
     const fired = new Set<string>();
     for (let ms = 0; ms < observedMs; ms += 500) {

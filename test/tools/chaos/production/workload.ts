@@ -15,6 +15,8 @@ const crowdSize = 60;
 export class Workload {
   /** While false, some runs of the jobs fail or hang. */
   isHealthy = false;
+  /** True while the scheduled job may have failed. After a slow start, its retry comes only in the next minute. */
+  isRetryPending = false;
   alertedJobState: "succeed" | "fail" | "stopped" = "succeed";
   readonly #seed: number;
   readonly #replicas: readonly Replica[];
@@ -101,14 +103,16 @@ export class Workload {
     // A slow client must not reach the next key.
     if (now.getUTCSeconds() > 30) return;
     const key = now.toISOString().replace(/[\d.]+Z/, "00Z");
-    // A later start must clear the failure before the alert's delay ends.
+    // Leaves time for a retry with the same key.
     const mayFail = !this.isHealthy && now.getUTCSeconds() < 15;
+    this.isRetryPending ||= mayFail;
     const runs = chooseHosts(this.#replicas, random).map((replica) => {
       const ending = mayFail ? random.pick(["succeed", "fail"] as const) : "succeed";
       const workMs = random.between(500, 4_000);
       return replica.perform({ form: "once", name: scheduledJob, key, isScheduled: true, workMs, ending });
     });
     await Promise.all(runs);
+    this.isRetryPending = mayFail;
   }
 }
 
