@@ -10,6 +10,7 @@ import { limitOldGeneration } from "../heap.ts";
 import { type EntrySource, makeSnapshot, type SnapshotJobResult } from "../node/snapshot-maker.ts";
 import { snapshotFilesIn } from "../storage/snapshot-files.ts";
 import { watchMemory } from "./memory-watch.ts";
+import { paceUnderQuota } from "./quota-pacer.ts";
 import type { FromMaker, SnapshotTask, ToMaker } from "./snapshot-process.ts";
 
 limitOldGeneration({ servesClients: false });
@@ -57,7 +58,10 @@ function prefetchEntries(last: LogIndex): EntrySource {
 }
 
 process.once("message", ({ path, order: job, memory }: SnapshotTask) => {
-  if (memory !== undefined) watchMemory(memory);
+  if (memory !== undefined) {
+    watchMemory(memory);
+    paceUnderQuota(memory.nodePid, job.isLate === true);
+  }
   const ended = (made: SnapshotJobResult): void => send({ kind: "ended", made }, () => process.exit());
   makeSnapshot(snapshotFilesIn(path), job, prefetchEntries(job.header.last.index), ended);
 });

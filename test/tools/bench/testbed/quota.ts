@@ -42,3 +42,17 @@ export class Quota {
     writeFileSync(join(this.#group, this.#isV1 ? "cpu.cfs_quota_us" : "cpu.max"), micros);
   }
 }
+
+export function canSetQuotas(): boolean {
+  try {
+    const quota = new Quota();
+    try {
+      quota.lift();
+    } finally {
+      quota.maybeRemove();
+    }
+    return true;
+  } catch {
+    return false;
+  }
+}

@@ -13,7 +13,7 @@ const deadlineMs = 10_000;
 const loadMs = 3 * deadlineMs;
 /** One deadline for the backlog, and one for the new call. */
 const recoveryMsMax = 2 * deadlineMs;
-/** Half of the best rate, of which the profile's frequent snapshots take half, because they share the node's quota. */
+/** Half of the best rate, of which backups and the other lanes' events can take half, because they share the quota. */
 const lastingShareMin = 0.25;
 
 /** Twenty Go clients offer three times the capacity of throttled nodes. */

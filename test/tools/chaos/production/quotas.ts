@@ -7,20 +7,6 @@ import { type Workspace, within } from "./workspace.ts";
 /** What the Helm chart requests, and a quota that leaves the leader little to spare. */
 const millicores = { usual: 1_000, throttled: 400 };
 
-export function canSetQuotas(): boolean {
-  try {
-    const quota = new Quota();
-    try {
-      quota.lift();
-    } finally {
-      quota.maybeRemove();
-    }
-    return true;
-  } catch {
-    return false;
-  }
-}
-
 export class NodeQuotas {
   readonly #workspace: Workspace;
   readonly #quotas: Quota[] = [];

@@ -9,6 +9,7 @@ import { documentedConfig } from "../../../conformance/nginx.ts";
 import { find } from "../../../interop/programs.ts";
 import { authority, issued } from "../../../support/certificates.ts";
 import { freePorts, isListening } from "../../../support/ports.ts";
+import { canSetQuotas } from "../../bench/testbed/quota.ts";
 import { type DiskCapabilities, probeDisks } from "../disks.ts";
 import { type Member, Members } from "../members.ts";
 import type { Timeline } from "../timeline.ts";
@@ -16,7 +17,7 @@ import { onOwnHost } from "./cpu-shares.ts";
 import { Issuer } from "./issuer.ts";
 import { semaphoreCapacity } from "./ledger.ts";
 import { type FiringAlerts, startPrometheus } from "./prometheus.ts";
-import { canSetQuotas, NodeQuotas } from "./quotas.ts";
+import { NodeQuotas } from "./quotas.ts";
 import { type Installation, languages } from "./releases.ts";
 import { environmentWith, type Started, type Workspace, within } from "./workspace.ts";
 
