@@ -3,6 +3,7 @@ import { spawn } from "node:child_process";
 import { pause } from "../../../support/wait.ts";
 import { Traffic } from "../../bench/testbed/traffic.ts";
 import { rateOf, windowMs, windowRatesOf } from "../../bench/workloads/rates.ts";
+import { cpuWaitShareOf, onManyHosts } from "./cpu-shares.ts";
 import type { ScheduledEvent } from "./events.ts";
 import { ttlMs } from "./ledger.ts";
 import { credentials, type Site } from "./site.ts";
@@ -23,10 +24,8 @@ export const overload: ScheduledEvent = {
   async run({ site }) {
     const { commands, directory } = site.candidate;
     const environment = { ...credentials(site, "load.token"), ...directEndpoints(site) };
-    const child = spawn("setsid", [...commands.traffic, "long-lived", String(deadlineMs)], {
-      cwd: directory,
-      env: environmentWith(environment),
-    });
+    const [file = "", ...args] = onManyHosts([...commands.traffic, "long-lived", String(deadlineMs)]);
+    const child = spawn(file, args, { cwd: directory, env: environmentWith(environment) });
     const traffic = new Traffic(child);
     const unthrottle = site.quotas?.throttle();
     try {
@@ -41,12 +40,17 @@ export const overload: ScheduledEvent = {
         return traffic.latest().probed > 0;
       });
       const recoveryMs = Date.now() - fromMs - loadMs;
-      const detail = `the capacity was ${Math.round(capacity)} calls per second, ${rates.join(", ")} completed, and recovery took ${recoveryMs} ms`;
+      const detail = [
+        `the capacity was ${Math.round(capacity)} calls per second`,
+        `${rates.join(", ")} completed`,
+        `recovery took ${recoveryMs} ms`,
+        `and the clients waited for a CPU ${Math.round(100 * cpuWaitShareOf(traffic.pid))}% of the time`,
+      ].join(", ");
       const { lost, error } = traffic.latest();
       if (lasting < lastingShareMin * capacity) throw new Error(`${detail}; ${error}`);
       if (!hasRecovered)
-        throw new Error(`no call succeeded within ${recoveryMsMax} ms of the load; ${error}`);
-      if (lost > 0) throw new Error(`${lost} calls lost their locks`);
+        throw new Error(`no call succeeded within ${recoveryMsMax} ms of the load: ${detail}; ${error}`);
+      if (lost > 0) throw new Error(`${lost} calls lost their locks: ${detail}`);
       return detail;
     } finally {
       unthrottle?.();
