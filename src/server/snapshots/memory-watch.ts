@@ -17,14 +17,17 @@ const intervalMs = 25;
 /** Leaves room for the kernel's own memory, and for the growth between two checks. */
 const usableShare = 0.93;
 
-export function watchMemory({ totalBytes, nodePid, nodeBytes }: MemoryLimit): void {
-  setInterval(() => {
+/** Returns the check, for code that blocks the event loop. */
+export function watchMemory({ totalBytes, nodePid, nodeBytes }: MemoryLimit): () => void {
+  const check = (): void => {
     const ownBytes = anonymousBytesOf(process.pid) ?? process.memoryUsage.rss();
     if (ownBytes + (anonymousBytesOf(nodePid) ?? nodeBytes) <= usableShare * totalBytes) return;
     const budget = formatMebibytes(totalBytes);
     writeSync(2, `the snapshot does not fit into the memory budget of ${budget}: give the node more memory`);
     process.exit(1);
-  }, intervalMs).unref();
+  };
+  setInterval(check, intervalMs).unref();
+  return check;
 }
 
 /** Leaves out mapped files, which the two processes share and the kernel can reclaim. */

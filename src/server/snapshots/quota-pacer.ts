@@ -16,6 +16,8 @@ export interface PacerHost {
   quotaMillicores(): number;
   /** Blocks the event loop. */
   sleep(ms: number): void;
+  /** Called throughout a pause, in which the node may grow and no timer runs. */
+  checkMemory(): void;
 }
 
 const intervalMs = 25;
@@ -54,8 +56,9 @@ export class QuotaPacer {
   /** Sleeps until this process is within its allowance. */
   pace(): void {
     for (this.#sample(); this.#excessMs > 0 && this.#pausedMs < this.#limits.pausedMsMax; this.#sample()) {
-      const ms = Math.min(windowMs, Math.ceil((1_000 * this.#excessMs) / this.#allowedMillicores));
+      const ms = Math.min(intervalMs, Math.ceil((1_000 * this.#excessMs) / this.#allowedMillicores));
       this.#host.sleep(ms);
+      this.#host.checkMemory();
       this.#pausedMs += ms;
     }
   }
@@ -83,7 +86,7 @@ export class QuotaPacer {
   }
 }
 
-export function paceUnderQuota(nodePid: number, isLate: boolean): void {
+export function paceUnderQuota(nodePid: number, isLate: boolean, checkMemory: () => void): void {
   const neverNotified = new Int32Array(new SharedArrayBuffer(4));
   const pacer = new QuotaPacer(
     {
@@ -95,6 +98,7 @@ export function paceUnderQuota(nodePid: number, isLate: boolean): void {
       nodeCpuMs: () => cpuMsOf(nodePid),
       quotaMillicores: () => cgroupQuotaMillicores(),
       sleep: (ms) => void Atomics.wait(neverNotified, 0, 0, ms),
+      checkMemory,
     },
     isLate,
   );

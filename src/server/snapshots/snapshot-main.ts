@@ -59,8 +59,8 @@ function prefetchEntries(last: LogIndex): EntrySource {
 
 process.once("message", ({ path, order: job, memory }: SnapshotTask) => {
   if (memory !== undefined) {
-    watchMemory(memory);
-    paceUnderQuota(memory.nodePid, job.isLate === true);
+    const checkMemory = watchMemory(memory);
+    paceUnderQuota(memory.nodePid, job.isLate === true, checkMemory);
   }
   const ended = (made: SnapshotJobResult): void => send({ kind: "ended", made }, () => process.exit());
   makeSnapshot(snapshotFilesIn(path), job, prefetchEntries(job.header.last.index), ended);

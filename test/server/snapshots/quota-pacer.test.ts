@@ -11,6 +11,7 @@ class Group {
   ownMs = 0;
   nodeMs = 0;
   sleptMs = 0;
+  readonly checkedAtMs: number[] = [];
   readonly pacer;
 
   constructor(isLate = false) {
@@ -36,6 +37,10 @@ class Group {
   sleep(ms: number) {
     this.sleptMs += ms;
     this.#pass(ms, 0);
+  }
+
+  checkMemory() {
+    this.checkedAtMs.push(this.timeMs);
   }
 
   /** Returns the snapshot's millicores. */
@@ -118,6 +123,16 @@ describe("a snapshot under a CPU quota", () => {
     group.work(1, 10_000);
 
     expect(group.sleptMs).toBeLessThan(6_000);
+  });
+
+  it("checks the memory throughout a pause", () => {
+    const group = new Group();
+
+    group.work(1, 10_000);
+
+    const times = [10_000, ...group.checkedAtMs, group.timeMs];
+    expect(group.sleptMs).toBeGreaterThan(1_000);
+    expect(Math.max(...times.slice(1).map((ms, i) => ms - Number(times[i])))).toBe(25);
   });
 
   it("ends a pause when the node exits", () => {
