@@ -148,7 +148,8 @@ function toApiResponse(received: ClientHttpResponse, body: ApiResponse["body"]):
 }
 
 export function failureFromError(origin: string, error: HttpFailure, isLate: boolean): TryFailure {
-  const { code = "", message, isSent = true } = error;
+  const { message, isSent = true } = error;
+  const code = String(error.code ?? "");
   const none = { code: undefined, retryAfterMs: undefined, isUnsent: !isSent };
   if (isLate) return { kind: "late", text: `${origin} did not respond in time`, ...none };
   if (code === "ECONNREFUSED") return { kind: "refused", text: "connection refused", ...none };

@@ -64,8 +64,8 @@ export interface ClientHttpResponse {
 
 /** The error for a request that got no response. */
 export interface HttpFailure extends Error {
-  /** The system error code, such as ECONNREFUSED. */
-  readonly code?: string;
+  /** The system error code, such as ECONNREFUSED, or the numeric code of an abort's DOMException. */
+  readonly code?: string | number;
   /** False if no connection had been established, which means that no node received the request. */
   readonly isSent?: boolean;
 }
