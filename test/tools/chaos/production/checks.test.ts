@@ -2,6 +2,7 @@ import { describe, expect, it } from "vitest";
 import * as checks from "./check-ledger.ts";
 import { compareHistory, compareJobs, compareStatistics } from "./check-reports.ts";
 import { Ledger } from "./ledger.ts";
+import { showsPreviousCloseCrash } from "./releases.ts";
 import { findGrowth } from "./resources.ts";
 
 /** `1 once` starts the instance `1` and sends it task 1. Tasks use one name, except with `other`. A line takes one second. */
@@ -246,4 +247,14 @@ describe("findGrowth", () => {
       expect(check((second) => 20 + second / 30)).toHaveLength(1);
     },
   );
+});
+
+it.each([
+  ["code.startsWith is not a function", "previous", true],
+  ["code.startsWith is not a function", "current", false],
+  ["message is not defined", "previous", false],
+])("the crash `%s` of the %s release is known: %s", (message, release, isKnown) => {
+  const log = `\nTypeError: ${message}\n    at formatConnectionError (file:///run/${release}/node_modules/holdfast/lib/requests.js:809:11)\n`;
+
+  expect(showsPreviousCloseCrash(log)).toBe(isKnown);
 });

@@ -16,6 +16,13 @@ export type Language = (typeof languages)[number];
 export const memoryLimitMiB = 512;
 export const applications = join(root, "test/tools/chaos/production/applications");
 
+/** True if the log shows the crash of 0.7.0's TypeScript client that closes as a failover poll starts. */
+export function showsPreviousCloseCrash(log: string): boolean {
+  return /^TypeError: code\.startsWith is not a function\n +at formatConnectionError .*\/previous\//m.test(
+    log,
+  );
+}
+
 export interface Installation {
   /** The applications' working directory. */
   readonly directory: string;
