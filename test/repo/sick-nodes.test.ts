@@ -1,8 +1,8 @@
 /** Checks which cells of the fault matrix run on real nodes, and how their outcomes are judged. */
 import { describe, expect, it } from "vitest";
-import { allCells, type Cell, dimensions, expectationOf } from "../conformance/sick-nodes/cells.ts";
+import { allCells, type Cell, dimensions, expectationOf, titleOf } from "../conformance/sick-nodes/cells.ts";
 import { judge, regressions } from "../conformance/sick-nodes/report.ts";
-import { gateCells, groupByFault, pairwiseCells } from "../conformance/sick-nodes/selection.ts";
+import { gateCells, groupByCluster, pairwiseCells } from "../conformance/sick-nodes/selection.ts";
 import { testSeeds } from "../support/seed.ts";
 
 const names = Object.keys(dimensions) as readonly (keyof Cell)[];
@@ -29,8 +29,12 @@ describe.each(testSeeds(2))("the pairwise set of seed %i", (seed) => {
     expect(pairsIn(cells.filter(isBounded))).toEqual(pairsIn(allCells().filter(isBounded)));
   });
 
-  it("needs 12 clusters", () => {
-    expect(groupByFault(cells).size).toBe(12);
+  it("runs each cell once, on 36 clusters with at most 30 cells each", () => {
+    const groups = [...groupByCluster(cells).values()];
+
+    expect(groups).toHaveLength(36);
+    expect(groups.flat().map(titleOf).sort()).toEqual(cells.map(titleOf).sort());
+    expect(Math.max(...groups.map(({ length }) => length))).toBeLessThanOrEqual(30);
   });
 
   it("depends only on the seed", () => {
@@ -41,7 +45,7 @@ describe.each(testSeeds(2))("the pairwise set of seed %i", (seed) => {
 it("the gate runs every client on one cluster, with no client that must age", () => {
   const cells = gateCells();
 
-  expect(groupByFault(cells).size).toBe(1);
+  expect(groupByCluster(cells).size).toBe(1);
   expect(new Set(cells.map(({ client }) => client))).toEqual(new Set(dimensions.client));
   expect(cells.filter(({ age }) => age === "a minute old")).toEqual([]);
 });

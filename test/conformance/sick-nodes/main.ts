@@ -11,7 +11,7 @@ import { needsHostNames } from "./fleet.ts";
 import { type Options, parseOptions, usage } from "./options.ts";
 import { judge, lineOf, type Result, regressions } from "./report.ts";
 import { runTrials } from "./schedule.ts";
-import { groupByFault } from "./selection.ts";
+import { groupByCluster } from "./selection.ts";
 import { Trial } from "./trial.ts";
 
 const print = (line: string): void => void process.stdout.write(`${line}\n`);
@@ -52,7 +52,7 @@ async function run(cells: readonly Cell[], build: string): Promise<readonly Resu
   process.once("exit", () => rmSync(output, { recursive: true, force: true }));
   const clients = [...new Set(cells.map(({ client }) => client))];
   const commands = new Map(clients.map((client) => [client, driverBuilders[client](build, output)]));
-  const trials = [...groupByFault(cells)].map(([fault, own]) => new Trial(fault, own, build, commands));
+  const trials = [...groupByCluster(cells)].map(([fault, own]) => new Trial(fault, own, build, commands));
   // A hung node would outlive this process.
   const interrupt = () => Promise.all(trials.map((trial) => trial.destroy())).then(() => process.exit(1));
   for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"]) process.once(signal, interrupt);

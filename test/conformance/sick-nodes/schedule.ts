@@ -1,12 +1,12 @@
 /**
- * Runs trials so that only one at a time starts processes or is measured. It prepares each trial two turns
- * ahead, so that its clients age while others are measured.
+ * Runs trials so that only one at a time starts processes or is measured. A trial whose clients must age is
+ * prepared two turns ahead, so that they age while others are measured. The rest wait for their turn, because an idle
+ * cluster also uses the CPUs.
  */
 import { errorMessageOf } from "../../../src/base/error-message.ts";
 import type { Outcome, Trial } from "./trial.ts";
 
-/** Idle clusters also use the CPUs. */
-const preparedMax = 3;
+const turnsAhead = 2;
 
 /** Reports the outcomes of each trial. If a trial cannot be set up, all its cells fail. */
 export async function runTrials(
@@ -15,7 +15,8 @@ export async function runTrials(
 ): Promise<void> {
   const preparations = new Map<Trial, Promise<void>>();
   for (const [i, trial] of trials.entries()) {
-    for (const next of trials.slice(i, i + preparedMax)) {
+    const aging = trials.slice(i + 1, i + 1 + turnsAhead).filter(({ mustAge }) => mustAge);
+    for (const next of [...aging, trial]) {
       if (!preparations.has(next)) preparations.set(next, next.prepare());
       await preparations.get(next)?.catch(() => undefined);
     }

@@ -43,10 +43,16 @@ export function gateCells(): readonly Cell[] {
   );
 }
 
-/** Returns the cells of each fault. */
-export function groupByFault(cells: readonly Cell[]): ReadonlyMap<Fault, readonly Cell[]> {
+/**
+ * Returns the cells of each cluster: one fault and one age, the youngest first. The 60 clients of all ages would
+ * saturate two CPUs during the failover, and the bounds do not hold for an overloaded cluster.
+ */
+export function groupByCluster(cells: readonly Cell[]): ReadonlyMap<Fault, readonly Cell[]> {
   const faults = cells.filter((cell, i) => cells.findIndex((other) => isUnder(cell, other)) === i);
-  return new Map(faults.map((fault) => [fault, cells.filter((cell) => isUnder(fault, cell))]));
+  const groups = faults.flatMap((fault) =>
+    dimensions.age.map((age) => cells.filter((cell) => isUnder(fault, cell) && cell.age === age)),
+  );
+  return new Map(groups.flatMap((group) => (group[0] === undefined ? [] : [[group[0], group]])));
 }
 
 /** Makes each node sick in each way, in clusters that cover the pairs of the four dimensions. */

@@ -44,6 +44,7 @@ export class SickCluster {
   #members: readonly Member[] = [];
   #operator: DirectOperator | undefined;
   #network: Network | undefined;
+  #election: Promise<void> | undefined;
 
   /** The nodes run the program of the checkout `build`. */
   constructor(fault: Fault, build: string) {
@@ -107,15 +108,10 @@ export class SickCluster {
     await Promise.all(this.#sick.map((member) => this.#sicken(member)));
   }
 
-  /** Resolves once every healthy node knows a healthy leader. */
-  async untilElected(): Promise<void> {
-    for (const member of this.#healthy)
-      await this.#until(member, "find a healthy leader", async () => {
-        const response = await this.operator
-          .send("GET", `${member.node.url}/v1/cluster`)
-          .catch(() => undefined);
-        return this.#healthy.some(({ id }) => id === (response?.view as View | undefined)?.leader);
-      });
+  /** Resolves once every healthy node knows a healthy leader. All callers share one poll, to spare the nodes. */
+  untilElected(): Promise<void> {
+    this.#election ??= this.#pollUntilElected();
+    return this.#election;
   }
 
   async destroy(): Promise<void> {
@@ -123,6 +119,16 @@ export class SickCluster {
     await Promise.all(this.#members.map(({ node }) => node.kill()));
     await this.#network?.close();
     rmSync(this.#directory, { recursive: true, force: true, maxRetries: 3 });
+  }
+
+  async #pollUntilElected(): Promise<void> {
+    for (const member of this.#healthy)
+      await this.#until(member, "find a healthy leader", async () => {
+        const response = await this.operator
+          .send("GET", `${member.node.url}/v1/cluster`)
+          .catch(() => undefined);
+        return this.#healthy.some(({ id }) => id === (response?.view as View | undefined)?.leader);
+      });
   }
 
   async #sicken(member: Member): Promise<void> {

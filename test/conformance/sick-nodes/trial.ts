@@ -1,4 +1,4 @@
-/** Runs the cells of one fault on one cluster, in two steps, between which its clients age. */
+/** Runs cells of one fault on one cluster, in two steps, between which its clients age. */
 import { errorMessageOf } from "../../../src/base/error-message.ts";
 import { pause } from "../../support/wait.ts";
 import type { Cell } from "./cells.ts";
@@ -40,19 +40,25 @@ export class Trial {
     this.#fleet = new Fleet(this.#cluster, commands);
   }
 
+  get mustAge(): boolean {
+    return this.cells.some(({ age }) => age === "a minute old");
+  }
+
   /** Starts the nodes and drivers, and the clients that must age. */
   async prepare(): Promise<void> {
     await withinHangTimeout(this.#cluster.start());
     for (const cell of this.cells) this.#clients.set(cell, await withinHangTimeout(this.#fleet.open(cell)));
     await this.#arrange(({ age }) => age === "a minute old");
-    if (this.#operations.size > 0) this.#agedAt = performance.now() + oldAgeMs;
+    if (this.mustAge) this.#agedAt = performance.now() + oldAgeMs;
   }
 
   async measure(): Promise<readonly Outcome[]> {
     await pause(Math.max(0, this.#agedAt - performance.now()));
     await withinHangTimeout(this.#cluster.restoreLeader());
     await this.#arrange(({ age, client }) => age === "just granted" && client === cli);
-    await this.#arrange(({ age, client }) => age === "just granted" && client !== cli);
+    // One by one, because a client whose last response was slow assumes an overload, and does not leave a silent node.
+    for (const cell of this.cells.filter(({ age, client }) => age === "just granted" && client !== cli))
+      await this.#arrange((each) => each === cell);
     await pause(settleMs);
     await withinHangTimeout(this.#cluster.restoreLeader());
     await this.#cluster.injectFault();
