@@ -75,12 +75,30 @@ describe("the report", () => {
     ["FAILED", { electionMs: 900, ms: 2_000, failure: "unavailable" }],
     ["excused", { electionMs: 1_400, ms: 2_000, failure: "unavailable" }],
     ["FAILED", { electionMs: 1_400, ms: 100, failure: "unavailable" }],
+    ["excused", { electionMs: 2_500, ms: 2_000, failure: "unavailable" }],
+    ["FAILED", { electionMs: 2_500, ms: 1_000, failure: "unavailable" }],
     ["FAILED", { electionMs: 3_100, ms: 3_200, failure: "unavailable" }],
     ["ok", { electionMs: 1_400, ms: 2_300 }],
     ["slow", { electionMs: 1_400, ms: 2_500 }],
   ] as const)("has the verdict %s with two sick nodes and %j", (verdict, outcome) => {
     expect(judge({ cell: { ...cell, members: 5, sick: "two of five" }, ...outcome }).verdict).toBe(verdict);
   });
+
+  it.each([
+    ["excused", "Go", 1_900],
+    ["FAILED", "Go", 900],
+    ["FAILED", "holdfast run", 1_900],
+  ] as const)(
+    "has the verdict %s for a new client in %s after an election of %i ms",
+    (verdict, client, electionMs) => {
+      const first = { client, age: "new", endpoints: "all addresses", operation: "try-lock" } as const;
+      const outcome = { electionMs, ms: 2_000, failure: "unavailable" };
+
+      expect(
+        judge({ cell: { ...cell, ...first, sick: "the leader", fault: "cut off" }, ...outcome }).verdict,
+      ).toBe(verdict);
+    },
+  );
 
   it("lists a failure as a regression only if its cell succeeded before", () => {
     const failed = judge({ cell, failure: "unavailable" });

@@ -77,6 +77,13 @@ export function costMsOf({ sick, operation }: Cell, electionMs = 0): number {
     : 0;
 }
 
+/** Returns true if a call that failed after `ms` kept trying, and the election left it too little of its timeout. */
+export function isExcusedByElection(cell: Cell, electionMs: number, ms: number): boolean {
+  // Its process starts after the election.
+  if (cell.client === "holdfast run" && cell.age === "new") return false;
+  return costMsOf(cell, electionMs) >= shortTimeoutMs && ms > Math.min(electionMs, shortTimeoutMs - leaveMs);
+}
+
 function boundMsOf({ age, endpoints, sick, fault, operation }: Cell): number {
   const isSilent = fault === "hung" || fault === "cut off";
   if (operation === "wait" && isSilent) {

@@ -1,5 +1,5 @@
 /** Judges outcomes against their cells' expectations, and formats the results. */
-import { costMsOf, expectationOf, titleOf } from "./cells.ts";
+import { costMsOf, expectationOf, isExcusedByElection, titleOf } from "./cells.ts";
 import type { Outcome } from "./trial.ts";
 
 /** An entry of the JSON file. */
@@ -19,8 +19,7 @@ export function judge({ cell, ms, failure, electionMs = 0 }: Outcome): Result {
     return { title, verdict: failure === undefined ? "ok" : "excused", ms, detail: expectation.reason };
   const costMs = costMsOf(cell, electionMs);
   const boundMs = expectation.kind === "bounded" ? Math.max(expectation.withinMs, costMs) : undefined;
-  // The call has outlasted an election that left it too little of its timeout.
-  if (failure !== undefined && boundMs === costMs && (ms ?? 0) > electionMs)
+  if (failure !== undefined && isExcusedByElection(cell, electionMs, ms ?? 0))
     return { title, verdict: "excused", ms, detail: `the election took ${electionMs} ms` };
   if (failure !== undefined)
     return { title, verdict: "FAILED", ms, boundMs, detail: failure.replace(/\s+/g, " ").slice(0, 300) };
