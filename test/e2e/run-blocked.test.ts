@@ -244,6 +244,31 @@ describe.concurrent("a run", () => {
     expect([code, eventsOf(stderr).find(({ event }) => event === "exited")?.["signal"]]).toEqual([90, null]);
   });
 
+  // One check of the lease reads the clock fewer times than this.
+  test.each(Array.from({ length: 15 }, (_, i) => i + 1))(
+    "that froze at clock read %i reports the expired lease, and not only --max-hold",
+    async (read) => {
+      const freezeOnClockRead = `import { existsSync } from "node:fs";
+        const { now } = Date;
+        let reads = 0;
+        Date.now = () => {
+          if (existsSync("ledger") && ++reads === ${read}) process.kill(process.pid, "SIGSTOP");
+          return now();
+        };`;
+      const job = await startJob((name) => [...plain(name), "--max-hold", "5s"], {
+        environment: {
+          NODE_OPTIONS: `--import data:text/javascript,${encodeURIComponent(freezeOnClockRead)}`,
+        },
+      });
+      await until(() => readFileSync(`/proc/${job.pid}/stat`, "latin1").includes(") T "));
+      await until(async () => (await tools.lock(job.name))["state"] === "free");
+
+      signal(job.pid, "SIGCONT");
+
+      expect((await job.running.ended).code).toBe(90);
+    },
+  );
+
   test("releases its lock despite a full pipe, and then stops waiting for the reader on TERM", async () => {
     const job = await startJob(plain, stalled);
     const { child } = job.running;

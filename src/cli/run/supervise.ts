@@ -157,8 +157,9 @@ class Supervisor {
 
   #observe(): Observation {
     const { hold, group } = this.#parts;
-    const [own, ...others] = statusesOf(this.#session, this.#parts);
+    // The time comes first: after a freeze between the two, an expired lease must not appear valid at the later time.
     const nowMs = this.#session.clock.now();
+    const [own, ...others] = statusesOf(this.#session, this.#parts);
     if (statusOf({ own, others }).kind === "held") this.#jumps.sawGood();
     const revoke = this.#session.revokeOf(hold.claimId);
     return {
