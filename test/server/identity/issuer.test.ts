@@ -87,14 +87,17 @@ describe("an issuer", () => {
   });
 
   it("that is closed during a fetch is neither logged nor polled again", async () => {
-    const { issuer, log } = start((signal) =>
-      once(signal, "abort").then(() => Promise.reject(signal.reason)),
-    );
+    const {
+      issuer,
+      fetchKeys: fetches,
+      log,
+    } = start((signal) => once(signal, "abort").then(() => Promise.reject(signal.reason)));
 
     issuer.close();
-    await vi.advanceTimersByTimeAsync(0);
+    await vi.advanceTimersByTimeAsync(601_000);
 
-    expect([log.mock.calls, vi.getTimerCount()]).toEqual([[], 0]);
+    expect(log).not.toHaveBeenCalled();
+    expect(fetches).toHaveBeenCalledTimes(1);
   });
 
   it("that hangs keeps its keys, is retried, and is logged once", async () => {
