@@ -11,6 +11,8 @@ import { byteShares, type FairShare } from "../../listener/fair-share.ts";
 import type { Intake } from "../../listener/intake.ts";
 
 const sliceMs = 10;
+/** With this much added, a slice is as long as an accept slice. */
+const postponedMsMax = 40;
 /** Clients time out and retry after a few seconds, so a later response would be wasted work. */
 const waitMsMax = 1_000;
 /** Approximate memory used by a queued request, apart from its text. */
@@ -65,6 +67,11 @@ export class RequestQueue {
   readonly #urgent = new LinkedList<Backlog>();
   readonly #others = new LinkedList<Backlog>();
   #sliceSinceMs = Number.NEGATIVE_INFINITY;
+  /**
+   * The slices that waiting requests have yielded to an accept slice, which are added to their next one. An
+   * overload makes clients open connections, so requests would otherwise lose most of their time when they need it.
+   */
+  #postponedMs = 0;
   /**
    * True if `#next` is scheduled for the end of this event loop iteration. Invariant: true while any request
    * is queued.
@@ -123,14 +130,19 @@ export class RequestQueue {
     this.#sliceSinceMs = this.#loop.nowMs();
     this.#schedule();
     while (this.#urgent.size > 0 && this.#hasTime()) this.#handleNextOf(this.#urgent);
-    if (this.#intake.isAccepting) return;
+    if (this.#others.size === 0) return;
+    if (this.#intake.isAccepting) {
+      this.#postponedMs = Math.min(this.#postponedMs + sliceMs, postponedMsMax);
+      return;
+    }
+    this.#sliceSinceMs += this.#postponedMs;
+    this.#postponedMs = 0;
     // Always handle at least one other request: it may be a release that unblocks a waiter.
     do this.#handleNextOf(this.#others);
     while (this.#others.size > 0 && this.#hasTime());
   }
 
   #handleNextOf(rotation: LinkedList<Backlog>): void {
-    if (rotation.size === 0) return;
     const backlog = takeOldest(rotation);
     const { requestClass, realm, requests } = backlog;
     const { request } = takeOldest(requests);

@@ -207,3 +207,42 @@ describe("a backlogged request queue", () => {
     expect(done.filter((name) => !name.endsWith("rejected")).slice(0, 2)).toEqual(["loud", "quiet"]);
   });
 });
+
+describe("a backlogged request queue and accept slices", () => {
+  /** Returns the number of requests that each iteration handles. Each takes 1 ms. */
+  function handledPerIteration(accepting: readonly boolean[], requestClass: RequestClass = "release") {
+    const turns: (() => void)[] = [];
+    const intake = { isAccepting: true };
+    let nowMs = 0;
+    const queue = new RequestQueue(
+      Infinity,
+      { nowMs: () => nowMs, afterTurn: (run) => turns.push(run) },
+      intake,
+    );
+    for (let i = 0; i < 1_000; i++)
+      queue.submit(
+        requestClass,
+        arrival(() => nowMs++),
+      );
+    return accepting.map((isAccepting) => {
+      const fromMs = nowMs;
+      intake.isAccepting = isAccepting;
+      turns.shift()?.();
+      return nowMs - fromMs;
+    });
+  }
+
+  it("gets back the time that it yields to a single new connection", () => {
+    expect(handledPerIteration([false, true, true, false, false])).toEqual([10, 0, 0, 30, 10]);
+  });
+
+  it("yields whole accept slices to a flood, and then runs for no longer than one", () => {
+    const flood = Array(500).fill(true);
+
+    expect(handledPerIteration([...flood, false, false])).toEqual([...flood.map(() => 0), 50, 10]);
+  });
+
+  it("neither postpones renewals nor extends their slices", () => {
+    expect(handledPerIteration([true, true, false, false], "renewal")).toEqual([10, 10, 10, 10]);
+  });
+});
