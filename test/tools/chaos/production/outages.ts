@@ -8,17 +8,26 @@ import { survivedMs, ttlMs } from "./ledger.ts";
 import type { Site } from "./site.ts";
 
 /** The outage that a holder survives includes the election and the reconnection. */
-const shortMsMax = survivedMs - 1_500;
+const recoveryMs = { usual: 1_500, shortOfCpu: 3_000 };
 
-const faults: Readonly<Record<string, (site: Site) => Undo>> = {
-  "hang-all": ({ members }) => hang(members.all),
-  "hang-two": (site) => hang(othersOf(site)),
-  "cut-clients": ({ members }) =>
-    members.network.split(
-      ["clients"],
-      members.all.map(({ id }) => id),
-      "hold",
-    ),
+interface Fault {
+  readonly recoveryMs: number;
+  inject(site: Site): Undo;
+}
+
+const faults: Readonly<Record<string, Fault>> = {
+  // All nodes and clients then work off their backlogs at once, on the same cores. See README.md.
+  "hang-all": { recoveryMs: recoveryMs.shortOfCpu, inject: ({ members }) => hang(members.all) },
+  "hang-two": { recoveryMs: recoveryMs.usual, inject: (site) => hang(othersOf(site)) },
+  "cut-clients": {
+    recoveryMs: recoveryMs.usual,
+    inject: ({ members }) =>
+      members.network.split(
+        ["clients"],
+        members.all.map(({ id }) => id),
+        "hold",
+      ),
+  },
 };
 
 /** It lasts until the restarted nodes have elected a leader. */
@@ -34,10 +43,13 @@ const quorumLost: ScheduledEvent = {
     ).finally(() => world.site.members.leader(startLimitMs)),
 };
 
-const shortOutages: readonly ScheduledEvent[] = Object.entries(faults).map(([name, inject]) => ({
+const shortOutages: readonly ScheduledEvent[] = Object.entries(faults).map(([name, fault]) => ({
   name: `short-${name}`,
   impact: "outages",
-  run: ({ site }, random) => pause(random.between(shortMsMax - 2_000, shortMsMax)).then(inject(site)),
+  run({ site }, random) {
+    const msMax = survivedMs - fault.recoveryMs;
+    return pause(random.between(msMax - 2_000, msMax)).then(fault.inject(site));
+  },
 }));
 
 /** Each ends with its fault, so that the time that the nodes need to recover counts against `resumeMs`. */
