@@ -42,6 +42,10 @@ export class ApplyQueue {
     this.#options = options;
   }
 
+  get hasCommitted(): boolean {
+    return this.#committed.length > 0;
+  }
+
   add(committed: readonly Entry[]): void {
     for (const entry of committed) {
       this.#committed.push(entry);

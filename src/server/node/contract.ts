@@ -259,6 +259,8 @@ export interface HoldfastNode {
   readonly configurationIndex: number;
   /** True if the leader, which may be this node, has reported `cpu-short`. */
   readonly isLeaderShortOfCpu: boolean;
+  /** True if this node is serving, and its last time slice has left committed entries unapplied. */
+  readonly hasApplyBacklog: boolean;
   /** Starts a leadership transfer to the member named `to`. If `to` is undefined, Raft picks the target. */
   transferLeadership(
     to: string | undefined,

@@ -748,6 +748,10 @@ class Driver implements NodeDriver {
     return leader !== undefined && this.#health.reportedBy(leader).includes("cpu-short");
   }
 
+  get hasApplyBacklog(): boolean {
+    return this.isServing && this.#toApply.hasCommitted;
+  }
+
   #missing(): number {
     return this.#lag.missing(this.#state.revision, this.#raft.status().commitIndex, this.#host.peers());
   }

@@ -108,6 +108,7 @@ export function delegate(node: HoldfastNode, overrides: Partial<HoldfastNode>): 
       return node.configurationIndex;
     },
     isLeaderShortOfCpu: false,
+    hasApplyBacklog: false,
     clusterId: node.clusterId,
     changes: node.changes,
     notLeading: () => node.notLeading(),
@@ -196,6 +197,7 @@ export function stubNode(
     isServing: true,
     configurationIndex: 0,
     isLeaderShortOfCpu: false,
+    hasApplyBacklog: false,
     clusterId: "test-cluster",
     changes: new Changes(0),
     // Acts as the leader by default, so that tests can send it proposals.

@@ -54,6 +54,21 @@ describe("a leader", () => {
     expect(countPerTurn(leader, () => proposeReleases(leader, total))).toEqual(expected);
   });
 
+  it.each([
+    ["only while entries are left over", expensiveMs, true],
+    ["never if a slice suffices", 0.001, false],
+  ])("reports an apply backlog %s", (_, costMs, expected) => {
+    const leader = new DriverFixture().lead();
+    leader.entryCostMs = costMs;
+    let hadBacklog = false;
+    leader.beforeEachTurn = () => (hadBacklog ||= leader.node.hasApplyBacklog);
+
+    proposeReleases(leader, 10);
+    leader.settle();
+
+    expect([hadBacklog, leader.node.hasApplyBacklog]).toEqual([expected, false]);
+  });
+
   it("shares one slice among all inputs between two turns", () => {
     const leader = new DriverFixture().lead();
     leader.entryCostMs = expensiveMs;
@@ -105,4 +120,16 @@ describe("a follower", () => {
 
     expect(countPerTurn(follower, () => follower.finishRead())).toEqual([3, 3, 3, 1]);
   });
+});
+
+it("a follower reports no apply backlog, because the requests that it proxies do not wait for its state", () => {
+  const follower = new DriverFixture({ initialMembers });
+  follower.entryCostMs = expensiveMs;
+  const reports = new Set<boolean>();
+  follower.beforeEachTurn = () => reports.add(follower.node.hasApplyBacklog);
+
+  commit(follower, logOf(10));
+
+  expect([...reports]).toEqual([false]);
+  expect(follower.applied.length).toBeGreaterThanOrEqual(10);
 });

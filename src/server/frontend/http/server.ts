@@ -40,7 +40,8 @@ export async function createHttpServer(
     leaderTerm: () => leaderTermOf(options),
     isLeaderShortOfCpu: () => options.node()?.isLeaderShortOfCpu === true,
   });
-  const requestQueue = new RequestQueue(limits.queuedBytes, realLoop, intake);
+  const hasApplyBacklog = (): boolean => options.node()?.hasApplyBacklog === true;
+  const requestQueue = new RequestQueue(limits.queuedBytes, realLoop, intake, hasApplyBacklog);
   const context = createContext(options, limits, realHost, requestQueue, intake);
   const parts = { newId: idsOf(context.host) };
   const { otherMembers } = options;

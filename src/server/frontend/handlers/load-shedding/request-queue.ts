@@ -61,6 +61,7 @@ interface Backlog {
 export class RequestQueue {
   readonly #loop: EventLoop;
   readonly #intake: Pick<Intake, "isAccepting">;
+  readonly #hasApplyBacklog: () => boolean;
   readonly #bytes: Readonly<Record<RequestClass, FairShare>>;
   readonly #backlogs = new Map<string, Backlog>();
   /** The values of `#backlogs`, in the order in which they are served. */
@@ -78,8 +79,14 @@ export class RequestQueue {
    */
   #isScheduled = false;
 
-  constructor(bytesMax: number, loop = realLoop, intake = { isAccepting: false }) {
+  constructor(
+    bytesMax: number,
+    loop = realLoop,
+    intake = { isAccepting: false },
+    hasApplyBacklog = () => false,
+  ) {
     this.#intake = intake;
+    this.#hasApplyBacklog = hasApplyBacklog;
     this.#bytes = byteShares(bytesMax);
     this.#loop = loop;
   }
@@ -135,11 +142,13 @@ export class RequestQueue {
       this.#postponedMs = Math.min(this.#postponedMs + sliceMs, postponedMsMax);
       return;
     }
+    // Always handle at least one other request: it may be a release that unblocks a waiter.
+    this.#handleNextOf(this.#others);
+    // The rest wait here, where renewals can overtake them, and not in the log.
+    if (this.#hasApplyBacklog()) return;
     this.#sliceSinceMs += this.#postponedMs;
     this.#postponedMs = 0;
-    // Always handle at least one other request: it may be a release that unblocks a waiter.
-    do this.#handleNextOf(this.#others);
-    while (this.#others.size > 0 && this.#hasTime());
+    while (this.#others.size > 0 && this.#hasTime()) this.#handleNextOf(this.#others);
   }
 
   #handleNextOf(rotation: LinkedList<Backlog>): void {

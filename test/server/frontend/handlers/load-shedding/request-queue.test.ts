@@ -208,41 +208,46 @@ describe("a backlogged request queue", () => {
   });
 });
 
-describe("a backlogged request queue and accept slices", () => {
+describe("a backlogged request queue and the node's other work", () => {
+  type Work = "none" | "accept" | "apply";
+
   /** Returns the number of requests that each iteration handles. Each takes 1 ms. */
-  function handledPerIteration(accepting: readonly boolean[], requestClass: RequestClass = "release") {
+  function handledPerIteration(iterations: readonly Work[], requestClass: RequestClass = "release") {
     const turns: (() => void)[] = [];
     const intake = { isAccepting: true };
+    let hasApplyBacklog = false;
     let nowMs = 0;
-    const queue = new RequestQueue(
-      Infinity,
-      { nowMs: () => nowMs, afterTurn: (run) => turns.push(run) },
-      intake,
-    );
+    const loop = { nowMs: () => nowMs, afterTurn: (run: () => void) => turns.push(run) };
+    const queue = new RequestQueue(Infinity, loop, intake, () => hasApplyBacklog);
     for (let i = 0; i < 1_000; i++)
       queue.submit(
         requestClass,
         arrival(() => nowMs++),
       );
-    return accepting.map((isAccepting) => {
+    return iterations.map((work) => {
       const fromMs = nowMs;
-      intake.isAccepting = isAccepting;
+      intake.isAccepting = work === "accept";
+      hasApplyBacklog = work === "apply";
       turns.shift()?.();
       return nowMs - fromMs;
     });
   }
 
   it("gets back the time that it yields to a single new connection", () => {
-    expect(handledPerIteration([false, true, true, false, false])).toEqual([10, 0, 0, 30, 10]);
+    expect(handledPerIteration(["none", "accept", "accept", "none", "none"])).toEqual([10, 0, 0, 30, 10]);
   });
 
   it("yields whole accept slices to a flood, and then runs for no longer than one", () => {
-    const flood = Array(500).fill(true);
+    const flood = Array(500).fill("accept");
 
-    expect(handledPerIteration([...flood, false, false])).toEqual([...flood.map(() => 0), 50, 10]);
+    expect(handledPerIteration([...flood, "none", "none"])).toEqual([...flood.map(() => 0), 50, 10]);
+  });
+
+  it("handles one request per iteration until the leader has applied its committed entries", () => {
+    expect(handledPerIteration(["accept", "apply", "apply", "none", "none"])).toEqual([0, 1, 1, 20, 10]);
   });
 
   it("neither postpones renewals nor extends their slices", () => {
-    expect(handledPerIteration([true, true, false, false], "renewal")).toEqual([10, 10, 10, 10]);
+    expect(handledPerIteration(["accept", "accept", "apply", "none"], "renewal")).toEqual([10, 10, 10, 10]);
   });
 });
