@@ -8,11 +8,10 @@ import { realmOfCaller } from "../listener/fair-share.ts";
 import type { OnLimit } from "../listener/limits.ts";
 import { commandOf, execute } from "./commands.ts";
 import { type Keys, NeedsCommit } from "./keys.ts";
-import type { Script } from "./lua.ts";
 import { bytesIn, Channels, ErrorReply, ok, type RedisReply, Status } from "./reply.ts";
 import { encodeReply, type RequestLimits, RequestReader, RespProtocolError, requestLimits } from "./resp.ts";
 import { runScript } from "./script.ts";
-import type { Scripts } from "./scripts.ts";
+import type { ScriptReference, Scripts } from "./scripts.ts";
 import { bytesOf, type DeferredReply, Transaction, valuesIn, Watched } from "./transaction.ts";
 
 /** The node and cluster services that a connection uses. */
@@ -97,9 +96,9 @@ export class RedisConnection {
   readonly #host: RedisConnectionHost;
   readonly #write: (text: string) => void;
   readonly #close: () => void;
-  readonly #reader = new RequestReader(() => (this.hasAnyRight ? requestLimits : handshakeLimits));
+  #reader = new RequestReader(() => (this.hasAnyRight ? requestLimits : handshakeLimits));
   /** Pending replies, in request order. */
-  readonly #pending: PendingReply[] = [];
+  #pending: PendingReply[] = [];
   /** Size of the replies that have been computed but not written. */
   #pendingBytes = 0;
   /** Number of bytes received since the queue of pending replies was last empty. */
@@ -144,9 +143,26 @@ export class RedisConnection {
    * keys.
    */
   get keptBytes(): number {
-    const { transaction, watched } = this.#session;
     const pending = this.#pending.length * pendingReplyBytes + this.#pendingBytes;
-    return this.#reader.keptBytes + this.#bytes + pending + (transaction?.bytes ?? 0) + watched.bytes;
+    return this.#reader.keptBytes + this.#bytes + pending + this.#sessionBytes;
+  }
+
+  get #sessionBytes(): number {
+    const { transaction, watched } = this.#session;
+    return (transaction?.bytes ?? 0) + watched.bytes;
+  }
+
+  /**
+   * Must be called once the socket has closed. Queued requests still run, because a client may send a release and
+   * exit. They keep this object alive while no limit counts it, so it drops everything else.
+   */
+  abandon(): void {
+    for (const { text, bytes } of this.#pending) if (text !== undefined) this.#pendingBytes -= bytes;
+    this.#pending = this.#pending.filter(({ text }) => text === undefined);
+    this.#reader = new RequestReader();
+    this.#session = new RedisSession();
+    this.#bytes = 0;
+    this.#isClosing = true;
   }
 
   take(bytes: Buffer): void {
@@ -159,7 +175,8 @@ export class RedisConnection {
         this.#host.onRequest?.(callerOf(this.#identified).name);
         if (!this.hasAnyRight && this.#pending.length >= handshakePendingMax)
           throw new RespProtocolError("too many pipelined requests");
-        this.#enqueueReply(this.#admit(request), request);
+        const referencedBytes = this.#bytesReferencedBy(request);
+        this.#enqueueReply(this.#admit(request), request, referencedBytes);
         this.#isClosing ||= /^quit$/i.test(request[0] ?? "");
         if (this.#isClosing) break;
       }
@@ -174,11 +191,24 @@ export class RedisConnection {
     this.#flush();
   }
 
+  /** Returns the memory that a queued request keeps alive, apart from its own text. */
+  #bytesReferencedBy([command = "", sha = ""]: readonly string[]): number {
+    const name = command.toUpperCase();
+    if (name === "EXEC") return this.#sessionBytes;
+    if (name === "WATCH") return this.#session.watched.bytes;
+    const script = name === "EVALSHA" ? this.#host.scripts.find(sha) : undefined;
+    return script === undefined || script instanceof ErrorReply ? 0 : script.bytes;
+  }
+
   /**
    * Queues a reply, or a step that computes one. Captures the session state now, because later requests may
    * change it before the step runs.
    */
-  #enqueueReply(result: DeferredReply | RedisReply, request: readonly string[] = []): void {
+  #enqueueReply(
+    result: DeferredReply | RedisReply,
+    request: readonly string[] = [],
+    referencedBytes = 0,
+  ): void {
     const { version, database, token } = this.#session;
     const pending: PendingReply = { text: undefined, bytes: 0 };
     const setReply = (reply: RedisReply): void => {
@@ -199,7 +229,7 @@ export class RedisConnection {
       realm,
       requestClass,
       queueKey: this.#queueKey,
-      bytes: bytesOf(request),
+      bytes: bytesOf(request) + referencedBytes,
       decide: (space) => {
         this.#pendingBytes -= pending.bytes;
         pending.bytes = 0;
@@ -427,7 +457,7 @@ function mapOf(fields: Readonly<Record<string, string>>): ReadonlyMap<string, Re
 }
 
 function evaluation(
-  script: Script | ErrorReply,
+  script: ScriptReference | ErrorReply,
   [count = "", ...words]: readonly string[],
 ): DeferredReply | ErrorReply {
   if (script instanceof ErrorReply) return script;
@@ -435,7 +465,7 @@ function evaluation(
   if (keys > words.length) return new ErrorReply("ERR Number of keys can't be greater than number of args");
   const call = { keys: words.slice(0, keys), args: words.slice(keys) };
   return (space) =>
-    runScript(script, {
+    runScript(script.compiled(), {
       ...call,
       execute: (command) => execute(space, command),
       work: (steps) => space.work(steps),

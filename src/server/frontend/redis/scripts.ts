@@ -10,9 +10,16 @@ const scriptBytesMax = 16_384;
  */
 const cacheBytesMax = 262_144;
 
+/** Keeps only the source alive, because a queued request can outlast its script's place in the cache. */
+export interface ScriptReference {
+  /** The size of the source. */
+  readonly bytes: number;
+  compiled(): Script;
+}
+
 interface CachedScript {
   readonly script: Script;
-  readonly bytes: number;
+  readonly reference: ScriptReference;
 }
 
 export class Scripts {
@@ -26,26 +33,29 @@ export class Scripts {
     this.#onRejected = onRejected;
   }
 
-  find(sha: string): Script | ErrorReply {
+  find(sha: string): ScriptReference | ErrorReply {
     return (
-      this.#cache.get(sha.toLowerCase())?.script ??
+      this.#cache.get(sha.toLowerCase())?.reference ??
       new ErrorReply("NOSCRIPT No matching script. Please use EVAL.")
     );
   }
 
   /** Compiles and caches a script. `source` has one character per byte. */
-  load(source: string): { readonly sha: string; readonly script: Script | ErrorReply } {
+  load(source: string): { readonly sha: string; readonly script: ScriptReference | ErrorReply } {
     const sha = createHash("sha1").update(source, "latin1").digest("hex");
     try {
       const known = this.#cache.get(sha);
-      if (known !== undefined) return { sha, script: known.script };
+      if (known !== undefined) return { sha, script: known.reference };
       if (source.length > scriptBytesMax)
         throw new LuaCompileError(`the script exceeds ${scriptBytesMax} bytes`);
-      const script = compileScript(source);
-      this.#cache.set(sha, { script, bytes: source.length });
+      const reference = {
+        bytes: source.length,
+        compiled: () => this.#cache.get(sha)?.script ?? compileScript(source),
+      };
+      this.#cache.set(sha, { script: compileScript(source), reference });
       this.#bytes += source.length;
       this.#evictOldest();
-      return { sha, script };
+      return { sha, script: reference };
     } catch (error) {
       if (!(error instanceof LuaCompileError)) throw error;
       this.#onRejected(sha, error.message);
@@ -59,10 +69,10 @@ export class Scripts {
   }
 
   #evictOldest(): void {
-    for (const [sha, { bytes }] of this.#cache) {
+    for (const [sha, { reference }] of this.#cache) {
       if (this.#bytes <= cacheBytesMax) return;
       this.#cache.delete(sha);
-      this.#bytes -= bytes;
+      this.#bytes -= reference.bytes;
     }
   }
 }

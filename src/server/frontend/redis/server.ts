@@ -205,6 +205,7 @@ export class RedisServer implements OtherProtocol {
     const connection = new RedisConnection(host, write, () => this.#end(open));
     open.connection = connection;
     socket.on("drain", flow);
+    socket.on("close", () => connection.abandon());
     socket.on("data", (bytes) => {
       try {
         connection.take(bytes);

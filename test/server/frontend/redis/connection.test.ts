@@ -13,16 +13,15 @@ import type { View } from "../../../../src/server/node/contract.ts";
 const admin: Caller = { name: "app", grants: [{ role: "admin", names: "*" }] };
 
 /**
- * Returns a function that sends requests in a single write and returns the replies. Each line is one request.
- * A line that starts with `*` is sent verbatim. If `tokens` is given, the client must authenticate with one
- * of the tokens.
+ * Each line that `write` sends is one request. A line that starts with `*` is sent verbatim. If `tokens` is given,
+ * the client must authenticate with one of the tokens.
  */
-function connect(
+function open(
   tokens?: readonly string[],
   known: Caller = admin,
   unread: (keptBytes: number) => number = () => 0,
   refused: (what: string) => void = () => undefined,
-): (...lines: readonly string[]) => string {
+) {
   const state = { resources: new Map(), settings: { metadataBytes: 4_096 } };
   const space = new BatchKeySpace({ state, clusterTimeMs: 0 } as unknown as View, 0);
   const queued: KeysRequest[] = [];
@@ -55,7 +54,7 @@ function connect(
       output += "closed";
     },
   );
-  return (...lines) => {
+  const write = (...lines: readonly string[]): void => {
     output = "";
     const requests = lines.map((line) => {
       const args = line.split(" ");
@@ -63,10 +62,22 @@ function connect(
       return line.startsWith("*") ? line : encoded.join("\r\n");
     });
     connection.take(Buffer.from(requests.join(""), "latin1"));
+  };
+  const runQueued = (): string => {
     const decided = queued.splice(0);
     for (const { decide, onReply: reply } of decided) reply(decide(space));
     for (const { flush } of decided) flush();
     return output;
+  };
+  return { connection, queued, space, write, runQueued };
+}
+
+/** Returns a function that sends requests in a single write and returns the replies. */
+function connect(...options: Parameters<typeof open>): (...lines: readonly string[]) => string {
+  const { write, runQueued } = open(...options);
+  return (...lines) => {
+    write(...lines);
+    return runQueued();
   };
 }
 
@@ -368,4 +379,49 @@ it("an anonymous reader must authenticate before it writes", () => {
   const send = connect(undefined, { grants: [{ role: "read", names: "*" }] });
 
   expect(send("GET k", "SET k v")).toMatch(/^\$-1\r\n-NOAUTH .*needs the acquire role/);
+});
+
+it("a closed connection keeps only its queued requests, which still run", () => {
+  const { connection, space, write, runQueued } = open();
+  const text = "x".repeat(1_000);
+  write(
+    "SET k v",
+    ...Array<string>(100).fill(`ECHO ${text}`),
+    "MULTI",
+    `SET j ${text}`,
+    `*2\r\n$4\r\nECHO\r\n$2000\r\n${text}`,
+  );
+
+  connection.abandon();
+
+  expect(connection.keptBytes).toBeLessThan(1_000);
+  runQueued();
+  expect([space.get("k").value, space.get("j").value]).toEqual(["v", undefined]);
+  expect(connection.keptBytes).toBe(0);
+});
+
+it.each([
+  ["EXEC", "its transaction", ["MULTI", ...Array<string>(10).fill(`SET k ${"x".repeat(1_000)}`)]],
+  ["EXEC", "the watched keys", [`WATCH ${Array.from({ length: 20 }, (_, i) => `k${i}`).join(" ")}`]],
+  ["WATCH k", "the watched keys", [`WATCH ${Array.from({ length: 20 }, (_, i) => `k${i}`).join(" ")}`]],
+])("a queued %s is charged for %s", (command, _, earlier) => {
+  const { queued, write, runQueued } = open();
+  write(...earlier);
+  runQueued();
+  if (command === "EXEC" && earlier[0] !== "MULTI") write("MULTI");
+
+  write(command);
+
+  expect(queued.map(({ bytes }) => bytes > 10_000)).toEqual([true]);
+});
+
+it("a queued EVALSHA is charged for its script's source, and runs after the script has left the cache", () => {
+  const { queued, write, runQueued } = open();
+  write(`SCRIPT LOAD return(7)--${"x".repeat(10_000)}`);
+  const sha = runQueued().split("\r\n")[1];
+
+  write(`EVALSHA ${sha} 0`, "SCRIPT FLUSH");
+
+  expect(queued.map(({ bytes }) => bytes > 10_000)).toEqual([true]);
+  expect(runQueued()).toBe(":7\r\n+OK\r\n");
 });
