@@ -247,6 +247,17 @@ describe("findGrowth", () => {
       expect(check((second) => 20 + second / 30)).toHaveLength(1);
     },
   );
+
+  it.each([
+    ["java", 130, 0],
+    ["java-external", 900, 1],
+    ["go", 130, 1],
+  ])("judges the threads of %s that rise halfway through %i s", (name, length, count) => {
+    const usage = { memoryMiB: 1, descriptors: 1, diskMiB: 1 };
+    const samples = Array.from({ length }, (_, i) => ({ ...usage, threads: i < 0.55 * length ? 25 : 37 }));
+
+    expect(findGrowth(new Map([[`${name} (process 1)`, samples]]))).toHaveLength(count);
+  });
 });
 
 it.each([

@@ -62,11 +62,15 @@ const limits = [
   { field: "diskMiB", samplesMin: 6_000, growthMax: () => 8 },
 ] as const;
 
+/** Java's workers exit after 60 idle seconds. The end of a shorter life may thus show only one outage's workers. */
+const javaThreadSamplesMin = 900;
+
 /** A leak raises the minimum at the end of a process's life above the maximum of its first half. */
 export function findGrowth(series: ReadonlyMap<string, readonly Usage[]>): readonly string[] {
   return [...series].flatMap(([name, samples]) =>
     limits.flatMap(({ field, samplesMin, growthMax }) => {
-      if (samples.length < samplesMin) return [];
+      const isJavaThreads = field === "threads" && /\bjava\b/.test(name);
+      if (samples.length < (isJavaThreads ? javaThreadSamplesMin : samplesMin)) return [];
       const values = samples.map((sample) => sample[field]);
       const before = Math.max(...values.slice(0, values.length / 2));
       const after = Math.min(...values.slice(-values.length / 8));
