@@ -237,8 +237,11 @@ for (const shell of ["dash", "bash", "busybox"]) {
 
     it("reports a killed timer, and restores it", async () => {
       const { pids, update, own } = await watch();
+      const timer = () => own().find(({ pid }) => processTable.programOf(pid) === "sleep");
+      // The timer is a copy of the shell until its exec.
+      await until(() => timer() !== undefined);
 
-      process.kill(Number(own().find(({ pid }) => processTable.programOf(pid) === "sleep")?.pid), "SIGKILL");
+      process.kill(Number(timer()?.pid), "SIGKILL");
 
       await until(() => own().length === 2);
       await until(() => !update(300_000));
