@@ -24,6 +24,13 @@ const hello = Uint8Array.from(encodeHello(helloFrom("n2")));
 const rejection = Uint8Array.from(encodeRejection(createRejection("protocol", "no")));
 const raft = Uint8Array.from(encodeMessage(heartbeat(1)));
 
+/** The total would include the timers that an earlier test file's code sets while a test awaits. */
+function timersAddedBy(action: () => void): number {
+  const before = vi.getTimerCount();
+  action();
+  return vi.getTimerCount() - before;
+}
+
 function streamTo(other: () => Duplex): Duplex {
   return new Duplex({
     read() {},
@@ -135,10 +142,10 @@ describe("a connection during its handshake", () => {
     const { connection, frames, errors } = start("out", true);
     await turn();
 
-    connection.prove(verification);
+    const addedTimers = timersAddedBy(() => connection.prove(verification));
     await turn();
 
-    expect([frames, errors(), vi.getTimerCount()]).toEqual([[], [error], 0]);
+    expect([frames, errors(), addedTimers]).toEqual([[], [error], -1]);
   });
 });
 
@@ -189,11 +196,10 @@ describe("an open connection", () => {
     // The handshake used the first nonce.
     await receive("pong", Uint8Array.of(0, 0, 0, 3));
     vi.advanceTimersByTime(10);
-    connection.destroy();
-    probe("closed", 500);
+    const addedTimers = [() => connection.destroy(), () => probe("closed", 500)].map(timersAddedBy);
 
     expect(results).toEqual(["answered true", "late false", "cut false", "closed false"]);
-    expect(vi.getTimerCount()).toBe(0);
+    expect(addedTimers).toEqual([-1, 0]);
   });
 
   it.each(["end", "error", "close"])(
