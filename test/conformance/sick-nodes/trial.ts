@@ -20,7 +20,7 @@ export interface Outcome {
 /** Detects a hang. It is not a limit on speed. */
 const hangTimeoutMs = 60_000;
 const oldAgeMs = 60_000;
-/** Lets the threads of the clients that were just granted start. It is shorter than their first keepalive. */
+/** Lets the threads of the clients that were just granted start. The last of them has not renewed by then. */
 const settleMs = 500;
 /** New CLI processes start this long after the fault, and one by one, to leave the CPUs to the other clients. */
 const firstProcessMs = 2_500;
