@@ -91,6 +91,35 @@ describe("history checkers", () => {
     expect(checkHistory(history)).toStrictEqual([]);
   });
 
+  describe("for a release that returns before its acquire is sent", () => {
+    const cancelled = { kind: "ended", reason: "cancelled", claimRevision: 2, fence: undefined } as const;
+    const withdrawal = { ...release(2, "a", 2), response: cancelled };
+
+    it("accept that the claim is cancelled", () => {
+      const history = historyOf([open(1, "a", 1), withdrawal, acquire(3, "a", 3, { response: cancelled })]);
+
+      expect(checkHistory(history)).toStrictEqual([]);
+    });
+
+    it("report a grant", () => {
+      const history = historyOf([open(1, "a", 1), withdrawal, acquire(3, "a", 3)]);
+
+      expect(rulesOf(history)).toEqual(expect.arrayContaining(["I4-one-end", "L5-linearizability"]));
+    });
+  });
+
+  it("report a claim that is cancelled before its release is sent", () => {
+    const response = { kind: "ended", reason: "cancelled", claimRevision: 2, fence: undefined } as const;
+
+    const history = historyOf([
+      open(1, "a", 1),
+      acquire(2, "a", 2, { response }),
+      { ...release(3, "a", 3), response },
+    ]);
+
+    expect(rulesOf(history)).toContain("truth-cause");
+  });
+
   it("detect a second grant of an unreleased lock from timestamps alone", () => {
     const history = historyOf([open(1, "a", 1), acquire(2, "a", 2), acquire(4, "b", 4)]);
 

@@ -166,6 +166,8 @@ export function earliestEnd(history: History, claim: ClaimHistory, reason?: stri
     "wait-timeout":
       claim.fence === undefined ? ownDeadline(claim, history.drift, ({ waitMs }) => waitMs) : Infinity,
   };
+  // A release also cancels a claim whose acquire is still waiting for a connection in the client.
+  if (reason === "cancelled" && released < begun) return released;
   const known = reason === undefined ? undefined : causes[reason];
   if (known !== undefined) return Math.max(begun, known);
   return reason === undefined ? Math.max(begun, Math.min(...Object.values(causes))) : begun;
