@@ -274,7 +274,15 @@ export function planOf(seed: number): Plan {
     staysBroken: random.chance(0.4),
     faults: faultKinds.filter((kind) => random.chance(isGrayFailure(kind) ? 0.1 : 0.3)),
   };
-  return { ...plan, ...inequalityOf(seed, plan) };
+  return { ...plan, ...inequalityOf(seed, plan), ...replicationFor(plan) };
+}
+
+/**
+ * With one entry per append and the slowest disks, a cluster commits about 120 entries per second. 200 clients
+ * retry faster than that, so the backlog would grow forever, and no liveness check would apply.
+ */
+function replicationFor({ clients, appendBytesMax, diskMaxMs }: Plan): Partial<Plan> {
+  return clients >= 200 && appendBytesMax === 1 && diskMaxMs >= 10 ? { appendBytesMax: 1 << 20 } : {};
 }
 
 /** In two thirds of the seeds, other clients' requests come in bursts that outlast the queue's time slice. */
