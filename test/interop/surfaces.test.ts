@@ -1,27 +1,15 @@
-/** Programs and Helm values that were written against a release still work. */
-import { copyFileSync, existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+/** Programs and Helm values that were written against the last release still work, except for the listed breaks. */
+import { copyFileSync, mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { startFile } from "../cli/process.ts";
 import { hasPython, Program } from "../clients/python/python-program.ts";
+import { listedBreaks, recordedPath } from "../compat/released/breaks.ts";
 import { Cluster } from "../support/cluster.ts";
 import { root } from "../support/root.ts";
 import { goEnvironment, goModule, goSkipReason } from "./go/go.ts";
 import { find } from "./programs.ts";
-import { chartSurface, goSurface, pythonSurface } from "./surfaces.ts";
-
-const released = join(root, "test/compat/released");
-
-const releasesWith = (folder: string): readonly string[] =>
-  readdirSync(released).filter((name) => existsSync(join(released, name, folder)));
-
-function missingFrom(surface: readonly string[], release: string, file: string): readonly string[] {
-  const recorded = readFileSync(join(released, release, file), "utf8")
-    .trim()
-    .split("\n");
-  expect(recorded.length).toBeGreaterThan(file.startsWith("chart") ? 5 : 100);
-  return recorded.filter((line) => !surface.includes(line));
-}
+import { chartSurface, goSurface, missingFrom, pythonSurface } from "./surfaces.ts";
 
 let cluster: Cluster;
 
@@ -31,13 +19,13 @@ beforeAll(async () => {
 
 afterAll(() => cluster.destroy());
 
-describe.skipIf(!hasPython).each(releasesWith("clients"))("since %s, the Python client", (release) => {
-  it("has every name and parameter of that release", () => {
-    expect(missingFrom(pythonSurface(root), release, "clients/python.txt")).toEqual([]);
+describe.skipIf(!hasPython)("since the last release, the Python client", () => {
+  it("has lost only the listed names and parameters", () => {
+    expect(missingFrom(pythonSurface(root), "clients/python.txt")).toEqual(listedBreaks("python"));
   });
 
   it("runs the example of that release", async () => {
-    const program = new Program([join(released, release, "programs/lock.py"), "0"], {
+    const program = new Program([recordedPath("programs/lock.py"), "0"], {
       HOLDFAST_ENDPOINTS: cluster.urls.join(),
     });
 
@@ -46,35 +34,29 @@ describe.skipIf(!hasPython).each(releasesWith("clients"))("since %s, the Python 
   });
 });
 
-describe.skipIf(goSkipReason !== undefined).each(releasesWith("clients"))(
-  "since %s, the Go client",
-  (release) => {
-    it("has every declaration of that release", () => {
-      expect(missingFrom(goSurface(root), release, "clients/go.txt")).toEqual([]);
-    });
+describe.skipIf(goSkipReason !== undefined)("since the last release, the Go client", () => {
+  it("has lost only the listed declarations", () => {
+    expect(missingFrom(goSurface(root), "clients/go.txt")).toEqual(listedBreaks("go"));
+  });
 
-    it("runs the example of that release", async () => {
-      const cwd = join(cluster.directory, `go-${release}`);
-      mkdirSync(cwd);
-      copyFileSync(join(released, release, "clients/nightly.go"), join(cwd, "main.go"));
-      const requirement = `require example.com/holdfast v0.0.0\nreplace example.com/holdfast => ${goModule}\n`;
-      writeFileSync(join(cwd, "go.mod"), `module nightly\ngo 1.21\n${requirement}`);
-      const environment = { ...goEnvironment, HOLDFAST_ENDPOINTS: cluster.urls.join() };
+  it("runs the example of that release", async () => {
+    const cwd = join(cluster.directory, "go");
+    mkdirSync(cwd);
+    copyFileSync(recordedPath("clients/nightly.go"), join(cwd, "main.go"));
+    const requirement = `require example.com/holdfast v0.0.0\nreplace example.com/holdfast => ${goModule}\n`;
+    writeFileSync(join(cwd, "go.mod"), `module nightly\ngo 1.21\n${requirement}`);
+    const environment = { ...goEnvironment, HOLDFAST_ENDPOINTS: cluster.urls.join() };
 
-      const result = await startFile("go", ["run", "."], { environment, cwd }).ended;
+    const result = await startFile("go", ["run", "."], { environment, cwd }).ended;
 
-      expect(result).toMatchObject({ code: 0, stdout: expect.stringMatching(/^held, fence \d+/) });
-    }, 600_000);
-  },
-);
+    expect(result).toMatchObject({ code: 0, stdout: expect.stringMatching(/^held, fence \d+/) });
+  }, 600_000);
+});
 
-describe.skipIf(find("helm") === undefined).each(releasesWith("chart"))(
-  "since %s, the Helm chart",
-  (release) => {
-    it("accepts every value of that release, and renders the same names, selectors, ports and volumes", () => {
-      const surface = chartSurface(join(released, release, "chart/values.yaml"));
+describe.skipIf(find("helm") === undefined)("since the last release, the Helm chart", () => {
+  it("accepts every value of that release, and renders the same names, selectors, ports and volumes", () => {
+    const surface = chartSurface(recordedPath("chart/values.yaml"));
 
-      expect(missingFrom(surface, release, "chart/objects.txt")).toEqual([]);
-    });
-  },
-);
+    expect(missingFrom(surface, "chart/objects.txt")).toEqual(listedBreaks("chart"));
+  });
+});

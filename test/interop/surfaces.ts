@@ -1,12 +1,22 @@
 /**
  * Lists the public surface of the Python and Go clients and of the Helm chart, one fact per line.
- * test/compat/released/record.ts saves these lists for each release.
+ * test/compat/released/record.ts saves these lists for the last release.
  */
 import { execFileSync } from "node:child_process";
+import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { parseAllDocuments } from "yaml";
+import { assert } from "../../src/base/assert.ts";
+import { recordedPath } from "../compat/released/breaks.ts";
 import { root } from "../support/root.ts";
 import { goEnvironment } from "./go/go.ts";
+
+/** Returns the lines of the last release's recorded list that `surface` lacks, sorted. */
+export function missingFrom(surface: readonly string[], file: string): readonly string[] {
+  const recorded = readFileSync(recordedPath(file), "utf8").trim().split("\n");
+  assert(recorded.length > (file.startsWith("chart") ? 5 : 100), "the recording is not empty", { file });
+  return recorded.filter((line) => !surface.includes(line)).sort();
+}
 
 export function pythonSurface(checkout: string): readonly string[] {
   const env = { ...process.env, PYTHONPATH: join(checkout, "src/clients/python") };

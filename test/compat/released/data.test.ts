@@ -6,6 +6,7 @@ import { readdirSync, readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { expect, test } from "vitest";
 import { freePorts } from "../../support/ports.ts";
+import { upgraded } from "./breaks.ts";
 import { type Used, use } from "./use.ts";
 
 const folders = readdirSync(new URL(".", import.meta.url), { withFileTypes: true });
@@ -21,7 +22,9 @@ test.each(releases)(
       paths: Object.keys(recorded.answers),
       // The command in the first recording waits only 200 ms. On a busy machine, it can time out before it
       // reports that it is waiting.
-      commands: recorded.commands.map(({ words }) => words.map((arg) => (arg === "200ms" ? "2s" : arg))),
+      commands: recorded.commands.map(({ words }) =>
+        upgraded(words).map((arg) => (arg === "200ms" ? "2s" : arg)),
+      ),
       ports: await freePorts(2),
     });
 

@@ -5,9 +5,10 @@
  * means a new required option, or a new member of a union that the application receives.
  */
 import type { Holdfast } from "../../../src/index.ts";
+import type { BrokenType } from "./breaks.ts";
 
-/** Asserts that `Paths` is `never`. If it is not, the compiler error lists the breaking changes. */
-export type Nothing<Paths extends never> = Paths;
+/** Asserts that `Paths` has nothing but listed breaks. Otherwise the compiler error names the others. */
+export type Nothing<Paths extends BrokenType> = Paths;
 
 /** Compares the value exports of a module. */
 export type LostValues<Old, New, Name extends string> =

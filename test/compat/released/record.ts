@@ -13,7 +13,6 @@ import { present } from "../../../src/base/assert.ts";
 import { buildJar } from "../../interop/java/java.ts";
 import { surfaceOf } from "../../interop/java/surface.ts";
 import { chartSurface, goSurface, pythonSurface } from "../../interop/surfaces.ts";
-import { linkDuplicates } from "./link-duplicates.ts";
 import { recordData } from "./record-data.ts";
 import { currentSurface } from "./surface.ts";
 import { use } from "./use.ts";
@@ -44,7 +43,6 @@ async function record(commit: string): Promise<void> {
     join(folder, "used.json"),
     formatJson(await use(data, { paths, commands, ports: [21_020, 21_021] })),
   );
-  linkDuplicates(folder);
 }
 
 function recordClients(folder: string): void {

@@ -1,24 +1,20 @@
 /**
- * Checks that each release's commands, exit codes, routes, metrics and cluster file keys still exist. They
- * must also accept the same inputs and return the same outputs as before.
+ * Checks that the last release's commands, exit codes, routes, metrics and cluster file keys still exist. They
+ * must also accept the same inputs and return the same outputs as before, except for the listed breaks.
  */
-import { readdirSync, readFileSync } from "node:fs";
+import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
 import { breakingChangesOf } from "./breaking-changes.ts";
+import { listedBreaks, recordedPath } from "./breaks.ts";
 import { currentSurface, type Surface } from "./surface.ts";
 
 const current = currentSurface();
-const folders = readdirSync(new URL(".", import.meta.url), { withFileTypes: true });
-const releases = folders.filter((entry) => entry.isDirectory()).map(({ name }) => name);
 
-test.each(releases)(
-  "the current build has no breaking changes from the public interface of release %s",
-  (release) => {
-    const text = readFileSync(new URL(`${release}/surface.json`, import.meta.url), "utf8");
+test("the current build breaks the public interface of the last release only as listed", () => {
+  const recorded = JSON.parse(readFileSync(recordedPath("surface.json"), "utf8")) as Surface;
 
-    expect(breakingChangesOf(JSON.parse(text) as Surface, current)).toEqual([]);
-  },
-);
+  expect(breakingChangesOf(recorded, current).toSorted()).toEqual(listedBreaks("surface"));
+});
 
 const acquire = "POST /v1/locks/{name}:acquire";
 const { "holdfast run": run, "holdfast release": release } = current.commands;

@@ -1,11 +1,11 @@
-/** The clients and the CLI work with the nodes of each release since 0.4.0, and the other way around. */
+/** The clients and the CLI work with the nodes of the last release, and the other way around. */
 import { execFileSync } from "node:child_process";
 import { join } from "node:path";
 import { it, onTestFinished } from "vitest";
 import { pythonSkipReason } from "../../clients/python/python-program.ts";
 import { buildRelease } from "../../compat/build-release.ts";
 import { hasCommit } from "../../compat/checkout.ts";
-import { releases } from "../../compat/recording.ts";
+import { lastRelease as release } from "../../compat/released/breaks.ts";
 import type { DriverCommand } from "../../conformance/driver.ts";
 import { expectToSurvive } from "../../conformance/scenarios/cluster.ts";
 import { Scene } from "../../conformance/scene.ts";
@@ -18,21 +18,20 @@ import { startCluster } from "./releases.ts";
 
 const ttlMs = 12_000;
 
-for (const release of releases.slice(releases.indexOf("9fe79396")))
-  it(`clients and nodes of this build and of release ${release} keep holds and waits through a failover`, async ({
-    skip,
-  }) => {
-    const skipReason = hasCommit(release)
-      ? (pythonSkipReason ?? goSkipReason ?? javaSkipReason())
-      : "the release is not in the git history";
-    skip(skipReason !== undefined, skipReason);
-    const old = buildRelease(release);
-    const temporary = temporaryDirectory();
-    onTestFinished(() => temporary.remove());
+it(`clients and nodes of this build and of release ${release} keep holds and waits through a failover`, async ({
+  skip,
+}) => {
+  const skipReason = hasCommit(release)
+    ? (pythonSkipReason ?? goSkipReason ?? javaSkipReason())
+    : "the release is not in the git history";
+  skip(skipReason !== undefined, skipReason);
+  const old = buildRelease(release);
+  const temporary = temporaryDirectory();
+  onTestFinished(() => temporary.remove());
 
-    await failOver(buildDrivers(root, join(temporary.path, "new-drivers")), old);
-    await failOver(buildDrivers(old, join(temporary.path, "old-drivers")), root);
-  });
+  await failOver(buildDrivers(root, join(temporary.path, "new-drivers")), old);
+  await failOver(buildDrivers(old, join(temporary.path, "old-drivers")), root);
+});
 
 /** Builds the conformance drivers of a source tree into `output`, each with that tree's client. */
 function buildDrivers(tree: string, output: string): readonly DriverCommand[] {

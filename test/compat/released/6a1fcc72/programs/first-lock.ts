@@ -1,1 +1,11 @@
-../../9d60ed4/programs/first-lock.ts
+import { createHoldfast } from "holdfast";
+
+const holdfast = createHoldfast({ label: "billing" });
+
+const total = await holdfast.withLock("billing/close", async (lock) => {
+  console.log(`closing the month, fence ${lock.fence}`);
+  return 42;
+});
+
+await holdfast.close();
+console.log(`closed: ${total}`);

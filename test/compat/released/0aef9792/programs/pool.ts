@@ -1,1 +1,0 @@
-../../6f405d41/programs/pool.ts

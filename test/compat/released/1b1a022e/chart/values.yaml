@@ -1,1 +1,0 @@
-../../e2ef95a1/chart/values.yaml

@@ -1,1 +1,0 @@
-../../f73ec4b8/programs/api.ts

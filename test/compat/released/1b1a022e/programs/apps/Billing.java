@@ -1,1 +1,0 @@
-../../../e2ef95a1/programs/apps/Billing.java

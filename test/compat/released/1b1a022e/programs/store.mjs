@@ -1,1 +1,0 @@
-../../0810776a/programs/store.mjs

@@ -1,1 +1,0 @@
-../../9d60ed4/programs/first-lock.ts

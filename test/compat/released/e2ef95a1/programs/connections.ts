@@ -1,1 +1,0 @@
-../../0810776a/programs/connections.ts

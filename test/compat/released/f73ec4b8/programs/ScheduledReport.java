@@ -1,1 +1,0 @@
-../../9fe79396/programs/ScheduledReport.java
