@@ -272,6 +272,11 @@ export const responseSchemas = {
         description:
           "The session belonged to a named holder, and one or more holds were lost when the session ended.",
       },
+      holdsInUse: {
+        ...count,
+        description:
+          "Number of the closed session's holds whose resources stay unavailable until a step has stopped.",
+      },
       note: text,
       mutualExclusion,
     },

@@ -44,7 +44,15 @@ const claimResponses = { 200: "HeldClaim", 202: "WaitingClaim" } as const;
 export const routeResponses: Readonly<Record<RouteId, RouteResponses>> = {
   "open-session": {
     ok: { 200: "Session", 201: "Session" },
-    codes: ["session-conflict", "session-expired", "quota", "config-conflict"],
+    codes: [
+      "session-conflict",
+      "session-expired",
+      "quota",
+      "config-conflict",
+      "not-found",
+      "claim-ended",
+      "claim-lost",
+    ],
     by: "write",
   },
   "list-sessions": { ok: { 200: "Sessions" }, codes: [], by: "read" },

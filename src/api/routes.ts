@@ -130,6 +130,7 @@ export const commandClasses = {
   found: "ordinary",
   "advance-time": "ordinary",
   "forget-claims": "ordinary",
+  "raise-fence": "ordinary",
   "raise-version": "ordinary",
 } as const satisfies Readonly<Record<string, RequestClass>>;
 

@@ -88,6 +88,11 @@ export const openSessionBody = object({
   lockDelayMs: duration("Default lock-delay for the session's claims. Defaults to the cluster setting."),
   label: { type: "string", maxLength: labelMax, description: "Human-readable name of the client." },
   metadata,
+  stepOf: {
+    ...object({ sessionId, claimId: { type: "string", pattern: claimIdPattern } }, ["sessionId", "claimId"]),
+    description:
+      "Makes the session a step lease: if this hold ends, its resources stay unavailable until the session is closed.",
+  },
 });
 
 export const keepAliveBody = object({

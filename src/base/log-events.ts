@@ -38,6 +38,9 @@ export const logEvents = {
   "member-healthy": "A member no longer reports that `problem`.",
   configuration: "The membership changed.",
   version: "The cluster version was raised.",
+  "fence-floor-deferred":
+    "A new leader grants without raising the fencing token counter, because no quorum agrees on the time.",
+  "fence-floor-raised": "Follows `fence-floor-deferred` once the clocks agree.",
   truncate: "Uncommitted entries from an earlier leader were discarded.",
   disagreement: "Members computed different state hashes.",
 

@@ -7,6 +7,7 @@ import {
   type BaseSessionOptions,
   ClientSession,
   type LeaseOver,
+  type SessionOptions,
 } from "../clients/typescript/session/index.ts";
 import { createElapsedClock, type ElapsedClock } from "../clients/typescript/transport/index.ts";
 import { parseProblem, RefusedError } from "../clients/typescript/values/index.ts";
@@ -27,7 +28,10 @@ export interface CliSessionOptions {
 }
 
 /** Opens a new session. Rejects with CliError, or with the signal's reason. */
-export function openSession(client: HttpClient, options: CliSessionOptions): Promise<ClientSession> {
+export function openSession(
+  client: HttpClient,
+  options: CliSessionOptions & Partial<Pick<SessionOptions, "lockDelayMs" | "stepOf">>,
+): Promise<ClientSession> {
   const none = { lockDelayMs: undefined, metadata: undefined };
   return withCliErrors(
     ClientSession.open({ ...sessionContext(client, options.signal), ...none, ...options }),

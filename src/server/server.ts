@@ -298,7 +298,7 @@ class RunningServer implements Server {
       listen: bindAddressOf(config.listen.peer ?? this.#self.peer),
       http: formatAddress(this.#self.http),
       identity: directory.identity,
-      leaseMs: grantedTtlMs(config.settings, config.settings.defaultTtlMs),
+      leaseMs: grantedTtlMs(config.settings, config.settings.defaultTtlMs) + config.settings.lockDelayMs,
       bootId: randomBytes(12).toString("hex"),
       step: () => (this.#loader.directory ?? founded)?.storage.step ?? 0,
       knowsLeader: () => this.#driver?.status().leader !== undefined,
@@ -317,6 +317,8 @@ class RunningServer implements Server {
       events: {
         message: (from, message) => this.#guard(() => this.#handleMessage(from, message)),
         dialed: () => this.#issuers.loaded?.handleConnected(),
+        // The reading precedes any vote, so a new leader has those of a quorum.
+        connected: (member) => this.#guard(() => this.#sendClock(member)),
         leaderLost: (member) => this.#guard(() => this.#driver?.leaderLost(member)),
         clients: (from, text) => this.#guard(() => this.#http?.handlePeerMessage(from, text)),
         cut: (member) => this.#http?.handlePeerDisconnect(member),
@@ -341,11 +343,12 @@ class RunningServer implements Server {
     this.#peerExpiries.record(from, certificateEndMs);
   }
 
-  #sendClock(): void {
+  /** Sends a reading to one member, or to all. */
+  #sendClock(to?: string): void {
     const certificateEndMs =
       this.#certificates && firstToExpire(this.#certificates.current).expiresAt.getTime();
     for (const { member, connected } of this.#transport?.peers() ?? [])
-      if (member !== undefined && connected)
+      if (member !== undefined && connected && member === (to ?? member))
         this.#transport?.send(member, { kind: "clock", wallMs: Date.now(), certificateEndMs });
   }
 
@@ -478,6 +481,7 @@ class RunningServer implements Server {
       log,
     });
     warnOfSmallBudget(log, this.#budgets.totalBytes);
+    this.#sendClock();
     this.#clockTimer = setInterval(() => this.#guard(() => this.#sendClock()), clockIntervalMs).unref();
     let isMemoryLogged = false;
     const deliverTick = (): void =>
@@ -502,6 +506,7 @@ class RunningServer implements Server {
     return {
       monotonicMs: () => performance.now(),
       wallMs: () => Date.now(),
+      wallMsOf: (member) => this.#clockOffsets.wallMsOf(member),
       defer: (turn) => setImmediate(() => this.#guard(turn)),
       send: (to, message) => transport.send(to, message),
       probe: (member) => transport.probe(member),

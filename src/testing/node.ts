@@ -63,6 +63,6 @@ export function createTestNode({ raft, settings, limits, host, ...more }: TestNo
     raft: { ...defaultRaftConfig, ...raft },
     settings: { ...defaultSettings, ...settings },
     limits: { ...boundless, ...limits },
-    host: { ...alone, ...host },
+    host: { ...alone, wallMsOf: host.wallMs, ...host },
   });
 }

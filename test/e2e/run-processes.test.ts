@@ -142,19 +142,33 @@ describe.skipIf(!works("sh", "-c", `${asNobody} true`))("with the privilege to c
     },
   );
 
-  it("a run names a process that it may not signal, does not release the lock, and exits", async () => {
+  it("a run names a process that it may not signal, and keeps the lock beyond --max-hold until that exits", async () => {
     const lockName = name();
     const script = `${asNobody} sleep 600 > /dev/null 2>&1 & echo pids $!; wait`;
     const withoutKill = ["setpriv", "--bounding-set", "-kill", "--inh-caps", "-kill"];
-    const running = runThrough(withoutKill, [lockName, "--max-hold", "4s", "-c", script]);
+    const running = runThrough(withoutKill, [
+      lockName,
+      "--max-hold",
+      "2s",
+      "--ttl",
+      "6s",
+      "--lock-delay",
+      "0",
+      "-c",
+      script,
+    ]);
     const [pid = 0] = await pidsAfter(running, "pids");
 
+    await waitForRunEvent(running, "lost");
+    // Without a step lease, this wait would outlast the hand-back.
+    const rival = await run([lockName, "-w", "7s", "--", "true"]).ended;
+    signal(pid, "SIGKILL");
     const result = await running.ended;
 
     for (const event of ["unsignalable", "survivors"])
       expect(eventOf(result, event), event).toMatchObject({ processes: [{ pid, program: "sleep" }] });
-    expect([result.code, isRunning(pid)]).toEqual([91, true]);
-    expect(eventNames(result)).not.toContain("released");
+    expect([rival.code, result.code]).toEqual([75, 91]);
+    expect((await run([lockName, "-w", "30s", "--", "true"]).ended).code).toBe(0);
   });
 });
 

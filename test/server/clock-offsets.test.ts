@@ -32,3 +32,14 @@ it.each<[string, number[][], boolean]>([
   nowMs += 60_000;
   expect(offsets.problems()).toEqual([]);
 });
+
+it("a member's clock advances from its last reading, until that expires", () => {
+  let nowMs = 0;
+  const offsets = new ClockOffsets({ wallMs: () => 0, monotonicMs: () => nowMs });
+  offsets.handleReading("n2", 70_000);
+
+  nowMs += 1_500;
+  expect([offsets.wallMsOf("n2"), offsets.wallMsOf("n3")]).toEqual([71_500, undefined]);
+  nowMs += 60_000;
+  expect(offsets.wallMsOf("n2")).toBeUndefined();
+});

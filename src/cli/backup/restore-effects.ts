@@ -6,6 +6,7 @@ import { shellQuote } from "../../base/shell-quote.ts";
 import { handBackEnd, lockDelayOf, minHoldEnd } from "../../core/locks/endings.ts";
 import { isOverdue, type JobStatus, jobStatusesOf, runningSinceOf } from "../../core/locks/jobs/job-state.ts";
 import { type Barrier, keysSessionId, type MachineState } from "../../core/locks/records.ts";
+import { stepsEnd } from "../../core/locks/step-leases.ts";
 import { forceUnlockCommand } from "../force-unlock.ts";
 import { age } from "../messages.ts";
 
@@ -89,7 +90,8 @@ function* barriersAfterRestore(state: MachineState): Generator<PredictedBarrier,
       const { grant, resources } = claim;
       if (grant === undefined) continue;
       const delayUntil = Math.max(state.now + lockDelayOf(state, claim), minHoldEnd(claim));
-      const handBackUntil = handBackEnd(state, claim, { reason: "session-killed", at: state.now });
+      const leaseUntil = handBackEnd(state, claim, { reason: "session-killed", at: state.now });
+      const handBackUntil = Math.max(leaseUntil, stepsEnd(state, grant.fence));
       yield { fence: grant.fence, resources, session, delayUntil, handBackUntil };
     }
   }

@@ -5,7 +5,7 @@
 
 import { rmSync } from "node:fs";
 import { isClaimId, lockNameErrorOf, toNfc } from "../../api/names.ts";
-import type { EndedClaimView, WhoamiView } from "../../api/types.ts";
+import type { EndedClaimView, EndedSessionView, WhoamiView } from "../../api/types.ts";
 import { printable } from "../../base/printable.ts";
 import { endClaim } from "../../clients/typescript/acquire/index.ts";
 import { closeNamed } from "../../clients/typescript/protocol/index.ts";
@@ -103,7 +103,10 @@ async function releaseAll(
   if (response.status === 404)
     return output.note("not-held", `${name} holds no locks${await formatTokenScope(client)}`);
   if (response.status !== 200) throw apiFailure(response);
-  output.data(response, `released all locks held by ${name}`);
+  const { holdsInUse } = viewOf<EndedSessionView>(response) ?? {};
+  const rest =
+    holdsInUse === undefined ? "" : "; those under which a command is running pass on once it has stopped";
+  output.data(response, `released all locks held by ${name}${rest}`);
 }
 
 /** Names the caller's access token, because a step that used another one is a different holder. */

@@ -123,7 +123,11 @@ function redactIds(text: string): string {
  */
 function redactCommand(command: Command): object {
   switch (command.kind) {
-    case "open-session":
+    case "open-session": {
+      const { sessionId, stepOf, ...rest } = command;
+      const hold = stepOf && { sessionRef: refOf(stepOf.sessionId), claimId: stepOf.claimId };
+      return { ...rest, sessionRef: refOf(sessionId), stepOf: hold };
+    }
     case "close-session":
     case "acquire":
     case "release":
@@ -165,6 +169,7 @@ function redactCommand(command: Command): object {
     case "set-semaphore":
     case "delete-semaphore":
     case "set-settings":
+    case "raise-fence":
     case "raise-version":
       return { ...command };
     default:

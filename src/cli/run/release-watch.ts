@@ -38,8 +38,12 @@ export class ReleaseWatch {
     if (reason === undefined) return;
     // For any other end reason, renew the session. The renewal response reports how much time the command has
     // left to stop.
-    if (reason !== "released" && reason !== "forgotten") return void (await this.#session.verify(timeoutMs));
-    const knownUntilMs = this.#session.clock.now();
+    const isReleased = reason === "released" || reason === "forgotten";
+    if (!isReleased && !(await this.#session.verify(timeoutMs))) return;
+    // A named holder's session that was closed and then reopened reports nothing.
+    const own = this.#session.statusOf(this.#claimId);
+    if (!isReleased && own.kind === "over") return;
+    const knownUntilMs = isReleased || own.kind === "over" ? this.#session.clock.now() : own.untilMs;
     this.status ??= { kind: "over", over: { kind: "claim-ended", reason }, knownUntilMs };
   }
 

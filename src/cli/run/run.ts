@@ -16,6 +16,7 @@ import { captureStderr, type StderrTail } from "./process/stderr-tail.ts";
 import { ReleaseWatch } from "./release-watch.ts";
 import { checkHost } from "./schedule.ts";
 import type { Acquired } from "./session.ts";
+import { StepLease } from "./step-lease.ts";
 import { firstTermination, supervise } from "./supervise.ts";
 
 /**
@@ -54,6 +55,7 @@ export class Run {
   readonly #acquisition: Acquisition;
   readonly #commandError: unknown;
   #stderr: StderrTail | undefined;
+  #stepLease: StepLease | undefined;
   isStarted = false;
   #hasSurvivors = false;
   /** True if the command was terminated because its lock was lost. */
@@ -100,7 +102,12 @@ export class Run {
       });
       return exitCode;
     } finally {
-      await Promise.all([this.#endStderr(), monitoring?.attempt.close()]);
+      // If supervision has failed, the command's processes may not have exited.
+      await Promise.all([
+        this.#endStderr(),
+        monitoring?.attempt.close(),
+        this.#stepLease?.close(!this.isStarted),
+      ]);
       if (!this.#hasSurvivors) await this.#acquisition.releaseGuard();
     }
     if (this.#commandError !== undefined) throw this.#commandError;
@@ -137,6 +144,9 @@ export class Run {
     const { hold } = held;
     const { releasedBy, watchesClaim, watchesSession } = hold.policy;
     const { file, args, ignored, maxHoldMs = Infinity } = plan;
+    const stepLease = new StepLease(this.#parts, acquired);
+    this.#stepLease = stepLease;
+    if (session.kind === "named") await stepLease.open(stopped);
     // If this run relies on an enclosing run's hold, track its maximum hold time locally, because the cluster
     // enforces only the enclosing run's limit.
     const clusterLimitMs = releasedBy === "earlier-holder" ? Infinity : hold.untilMs;
@@ -157,12 +167,12 @@ export class Run {
     await new Promise((resolve) => setImmediate(resolve));
     await new Promise((resolve) => setImmediate(resolve));
     stopped.throwIfAborted();
-    for (const status of [session.statusOf(hold.claimId), guard?.()])
+    for (const status of [session.statusOf(hold.claimId), stepLease.status, guard?.()])
       if (status?.kind === "over") throw sessionLost(status.over);
     const watch = watchesClaim ? new ReleaseWatch(client, session, hold.claimId) : undefined;
     const hasOwnSession = !isTerminal && !isNested;
     const alsoNeeds = [() => guard?.(), () => watch?.status];
-    const terms = { host, session, hold, alsoNeeds, plan, lockDelayMs, maxHoldUntilMs };
+    const terms = { host, session, hold, stepLease, alsoNeeds, plan, lockDelayMs, maxHoldUntilMs };
     const group = await host.startChild({
       file,
       args,
@@ -192,6 +202,7 @@ export class Run {
       })
       .finally(() => cancelPoll?.());
     // After a success, nothing may delay its record.
+    void stepLease.close(!end.hasSurvivors);
     if (end.child?.code !== 0 || end.cause !== undefined) monitoring.error = await this.#endStderr();
     this.#hasSurvivors = end.hasSurvivors;
     const { exitCode, isLost } = await finish({ ...this.#parts, monitoring }, held, end, watch);

@@ -18,6 +18,7 @@ import type { ChildEnd, RunningCommand } from "./process/child.ts";
 import { ProcessWarnings } from "./process/process-warnings.ts";
 import type { Termination } from "./process/watchdog-orders.ts";
 import { type RunReport, remind } from "./report.ts";
+import type { StepLease } from "./step-lease.ts";
 import {
   type Action,
   type EndCause,
@@ -37,6 +38,7 @@ export interface Supervised {
   readonly session: ClientSession;
   /** The hold that protects the command. */
   readonly hold: Hold;
+  readonly stepLease: StepLease;
   /**
    * The status of the command's other dependencies, with times on the session's clock. An undefined status
    * counts as held.
@@ -156,16 +158,17 @@ class Supervisor {
   }
 
   #observe(): Observation {
-    const { hold, group } = this.#parts;
+    const { hold, group, stepLease } = this.#parts;
     // The time comes first: after a freeze between the two, an expired lease must not appear valid at the later time.
     const nowMs = this.#session.clock.now();
-    const [own, ...others] = statusesOf(this.#session, this.#parts);
-    if (statusOf({ own, others }).kind === "held") this.#jumps.sawGood();
+    const [own, ...others] = dependenciesOf(this.#session, this.#parts);
+    const statuses = { own, step: stepLease.status, others };
+    if (statusOf(statuses).kind === "held") this.#jumps.sawGood();
     const revoke = this.#session.revokeOf(hold.claimId);
     return {
       nowMs,
-      own,
-      others,
+      ...statuses,
+      keepsLock: stepLease.keepsLock,
       revoke,
       jumpedMs: this.#jumps.jumpedMs(),
       hasWatchdogExpired: group.hasWatchdogExpired(),
@@ -190,6 +193,8 @@ class Supervisor {
         if (action.isFirst) this.#goneEveryMs = goneMsMin;
         group.signal("SIGKILL");
         return void this.#handle({ kind: "killed", hasOnlySurvivors: this.#warnings.checkSurvivors() });
+      case "keep-lock":
+        return this.#parts.stepLease.openLate();
       case "confirm":
         return void this.#confirm();
       case "remind":
@@ -201,14 +206,16 @@ class Supervisor {
   }
 
   async #confirm(): Promise<void> {
-    const { host, hold } = this.#parts;
+    const { host, hold, stepLease } = this.#parts;
     const timeout = new AbortController();
     host.after(resumeMsMax, () => timeout.abort(), true);
     let isLive = true;
     try {
-      const session = await this.#session.resume(timeout.signal);
-      session.add(hold);
-      this.#session = session;
+      if (this.#session.hasLapsed) {
+        this.#session = await this.#session.resume(timeout.signal);
+        this.#session.add(hold);
+      }
+      await stepLease.resume(timeout.signal);
     } catch {
       // Regardless of why the request failed, no node has confirmed that the session is live.
       isLive = false;
@@ -288,8 +295,15 @@ class Supervisor {
   }
 }
 
-/** The run's own claim comes first. */
 function statusesOf(
+  session: ClientSession,
+  parts: Pick<Supervised, "hold" | "stepLease" | "alsoNeeds">,
+): readonly ClaimStatus[] {
+  return dependenciesOf(session, parts).concat(parts.stepLease.status ?? []);
+}
+
+/** The run's own claim comes first. */
+function dependenciesOf(
   session: ClientSession,
   { hold, alsoNeeds = [] }: Pick<Supervised, "hold" | "alsoNeeds">,
 ): readonly [ClaimStatus, ...ClaimStatus[]] {

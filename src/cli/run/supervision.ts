@@ -57,9 +57,12 @@ export interface SupervisionState {
 /** What the run sees at the moment of an event. */
 export interface Observation {
   readonly nowMs: number;
-  /** The status of the run's own claim, and of the command's other dependencies. */
+  /** The status of the run's own claim, of its step lease, and of the command's other dependencies. */
   readonly own: ClaimStatus;
+  readonly step: ClaimStatus | undefined;
   readonly others: readonly ClaimStatus[];
+  /** True if a step lease keeps the lock unavailable even after the hold has ended. */
+  readonly keepsLock: boolean;
   readonly revoke: Revoke | undefined;
   /** How far the wall clock has jumped since the lease was last seen valid. */
   readonly jumpedMs: number;
@@ -97,6 +100,8 @@ export type Action =
   | { readonly kind: "terminate" }
   /** Sends KILL, and checks for survivors. */
   | { readonly kind: "kill"; readonly isFirst: boolean }
+  /** Opens a step lease, unless there is one. */
+  | { readonly kind: "keep-lock" }
   /** Checks with the cluster whether the session is still live. */
   | { readonly kind: "confirm" }
   /** Starts the reminders about leftover processes. */
@@ -147,8 +152,7 @@ function handleEvent(state: SupervisionState, event: SupervisionEvent, seen: Obs
     case "confirmed":
       return handleConfirmation(state, event.isLive, seen);
     case "killed":
-      assert(state.kill !== "unsent", "survivors are counted after KILL");
-      return stay({ ...state, kill: event.hasOnlySurvivors ? "survived" : "sent" });
+      return handleKill(state, event.hasOnlySurvivors);
     case "frozen":
       return handleFreeze(state, seen);
     default:
@@ -160,8 +164,9 @@ function handlePoll(state: SupervisionState, seen: Observation): Step {
   if (state.phase.kind === "finished") return stay(state);
   // The release response will show whether the command was protected until it exited.
   const hasExited = state.child !== undefined && (ignoresLeftovers(state) || seen.isGone());
-  // Waiting for survivors protects nothing once the hold has ended, and keeps systemd from killing them.
-  if (hasExited || (state.kill === "survived" && isLost(state.phase)))
+  // Waiting for survivors protects nothing once the lock can pass on, and keeps systemd from killing them.
+  const isKept = !isLost(state.phase) || (seen.keepsLock && !isEndedByOperator(state.phase));
+  if (hasExited || (state.kill === "survived" && !isKept))
     return stay({
       ...state,
       phase: { kind: "finished", cause: causeOf(state.phase), hasSurvivors: !hasExited },
@@ -184,8 +189,8 @@ function enforceDeadlines(state: SupervisionState, seen: Observation): Step {
 }
 
 /** Returns the first dependency that has ended, or else the run's own claim. */
-export function statusOf({ own, others }: Pick<Observation, "own" | "others">): ClaimStatus {
-  return [own, ...others].find(({ kind }) => kind === "over") ?? own;
+export function statusOf({ own, step, others }: Pick<Observation, "own" | "step" | "others">): ClaimStatus {
+  return [own, step, ...others].find((status) => status?.kind === "over") ?? own;
 }
 
 function handleLoss(
@@ -198,14 +203,18 @@ function handleLoss(
   // A command that exited while this process was suspended needs no signal.
   if (isLost(phase) || seen.isGone()) return stay(state);
   const isOwnLease = status === seen.own;
-  const mayConfirm = isOwnLease && phase.kind === "running" && state.fatalJumpMs === undefined;
+  const mayConfirm =
+    (isOwnLease || status === seen.step) && phase.kind === "running" && state.fatalJumpMs === undefined;
   if (mayConfirm && isOverByJump(status, seen))
     return {
       state: { ...state, phase: { kind: "confirming", jumpedMs } },
       actions: [{ kind: "signal", signal: "SIGSTOP" }, { kind: "confirm" }],
     };
   const earlierMs = phase.kind === "terminating" ? phase.killAtMs : Infinity;
-  const atMs = Math.min(killAtMs(status, { nowMs, ...rules }), earlierMs);
+  // The step lease may be all that keeps the next holder out, and its next renewal may fail.
+  const stepMs =
+    seen.step === undefined ? Infinity : deadlineOf(seen.step) + clipGrace(rules.graceMs, rules.lockDelayMs);
+  const atMs = Math.min(killAtMs(status, { nowMs, ...rules }), earlierMs, stepMs);
   return becomeTerminating(state, { kind: "lost", over: status.over, isOwnLease }, atMs, nowMs);
 }
 
@@ -239,7 +248,7 @@ function enforceLimit(state: SupervisionState, { nowMs }: Observation): Step {
 function followWatchdog(state: SupervisionState, seen: Observation): Step {
   if (!seen.hasWatchdogExpired || killTimeOf(state) !== Infinity || seen.isGone()) return stay(state);
   const { nowMs, own, others } = seen;
-  const { killAtMs: latestMs } = terminationOf(state, [own, ...others]);
+  const { killAtMs: latestMs } = terminationOf(state, [own, ...others].concat(seen.step ?? []));
   const atMs = Math.min(nowMs + clipGrace(state.rules.graceMs, state.rules.lockDelayMs), latestMs);
   return becomeTerminating(state, { kind: "lost", over: { kind: "lapsed" }, isOwnLease: false }, atMs, nowMs);
 }
@@ -261,6 +270,16 @@ function maybeKill(state: SupervisionState, { nowMs }: Observation): Step {
   return {
     state: { ...state, kill: "sent" },
     actions: [report({ kind: "killed" }), { kind: "kill", isFirst: true }],
+  };
+}
+
+/** The cluster ends a hold at its limit, even if the command cannot be stopped. */
+function handleKill(state: SupervisionState, hasOnlySurvivors: boolean): Step {
+  assert(state.kill !== "unsent", "survivors are counted after KILL");
+  const mustKeep = hasOnlySurvivors && state.limit !== undefined && state.limit.revoke === undefined;
+  return {
+    state: { ...state, kill: hasOnlySurvivors ? "survived" : "sent" },
+    actions: mustKeep && !isEndedByOperator(state.phase) ? [{ kind: "keep-lock" }] : [],
   };
 }
 
@@ -330,7 +349,7 @@ export function terminationOf(
   { phase, limit, rules }: SupervisionState,
   statuses: readonly ClaimStatus[],
 ): Termination {
-  const deadlines = statuses.map((status) => (status.kind === "held" ? status.untilMs : status.knownUntilMs));
+  const deadlines = statuses.map(deadlineOf);
   // After a loss, only the rest of the grace period counts.
   const leaseUntilMs = isLost(phase) ? Infinity : Math.min(...deadlines);
   const holdUntilMs = (phase.kind === "terminating" ? phase : limit)?.killAtMs ?? Infinity;
@@ -340,6 +359,10 @@ export function terminationOf(
     deadlineMs: Math.min(leaseUntilMs, holdUntilMs),
     killAtMs: Math.min(leaseUntilMs + clipGrace(rules.graceMs, rules.lockDelayMs), holdUntilMs),
   };
+}
+
+function deadlineOf(status: ClaimStatus): number {
+  return status.kind === "held" ? status.untilMs : status.knownUntilMs;
 }
 
 /** Returns the next time at which a poll has something to do, or infinity. */
@@ -374,6 +397,13 @@ function causeOf(phase: Phase): EndCause | undefined {
 
 function isLost(phase: Phase): boolean {
   return causeOf(phase)?.kind === "lost";
+}
+
+/** An operator who revokes a hold or kills a session wants the lock to pass on. */
+function isEndedByOperator(phase: Phase): boolean {
+  const cause = causeOf(phase);
+  const reason = cause?.kind === "lost" && cause.over.kind !== "lapsed" ? cause.over.reason : cause?.kind;
+  return reason === "revoked" || reason === "killed" || reason === "session-killed";
 }
 
 function limitCauseOf({ limit }: SupervisionState): EndCause {

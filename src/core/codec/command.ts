@@ -8,6 +8,7 @@
 import {
   type Command,
   type KeyChange,
+  type OwnClaim,
   type ResourceRequest,
   resourcesMax,
   type ScheduledStart,
@@ -137,6 +138,8 @@ const commands = new Kinds<UnstampedCommand>(
       label: note,
       metadata,
       realm,
+      isTtlDefault: added(flag),
+      stepOf: added(array(record<OwnClaim>(claimFields))),
     },
     "keep-alive": { items: list(record({ sessionId: id, seen: count })) },
     "close-session": { sessionId: id, createdWallMs: added(count) },
@@ -205,6 +208,7 @@ const commands = new Kinds<UnstampedCommand>(
       jobsMax: count,
       schedule: maybe(array(scheduledStart)),
     },
+    "raise-fence": { fence: count },
   },
   { first: 1, constants: { wallMs: 0 } },
 );

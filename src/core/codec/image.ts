@@ -216,6 +216,7 @@ const records = new Kinds<ImageRecord>({
     forgottenUpTo: count,
     end: sessionEnd,
     realm,
+    stepFence: added(count),
   },
   claim: {
     place: word(claimLocations),
@@ -247,6 +248,7 @@ const records = new Kinds<ImageRecord>({
     slots,
     claimId: added(id),
     sessionId: added(id),
+    awaitsOnlySteps: added(flag),
   },
   token: {
     name: tokenName,

@@ -18,9 +18,11 @@ import type {
   LiveSemaphore,
   MachineState,
   ReadableState,
+  Session,
   Touched,
 } from "./records.ts";
 import { freeSlots } from "./semaphores/slots.ts";
+import { detachStep, detachSteps, stepEnd, stepsEnd } from "./step-leases.ts";
 import { barrierClaimsVersion } from "./versions.ts";
 
 /** Returns the cluster time at which both the barrier's lock-delay and its hand-back period have elapsed. */
@@ -32,10 +34,10 @@ export function barrierEnd({ delayUntil, handBackUntil }: Barrier): number {
 export const noBarriers: Barriers = new Set();
 
 /**
- * Creates a barrier for a hold that ended uncleanly or before its minimum hold time. Returns false if the
+ * Creates a barrier for a hold that ended uncleanly, before its minimum hold time or under a step. Returns false if the
  * barrier would already have expired. `delayUntil` is the cluster time at which both the lock-delay and the
  * minimum hold time have elapsed. `handBackUntil` is the time until which the client may still consider the
- * hold valid, or 0 if there is no hand-back period.
+ * hold valid, or 0 if it needs no hand-back. The hand-back also covers the hold's step leases.
  */
 export function raiseBarrier(
   state: MachineState,
@@ -47,11 +49,13 @@ export function raiseBarrier(
   const { id: claimId, session } = claim;
   const { realm } = session;
   const isClaimStored = state.version >= barrierClaimsVersion && session.isOneHolder && handBackUntil > 0;
+  const stepsUntil = stepsEnd(state, fence);
   const barrier: Barrier = {
     fence,
     resources,
     delayUntil,
-    handBackUntil,
+    handBackUntil: Math.max(handBackUntil, stepsUntil),
+    awaitsOnlySteps: (handBackUntil === 0 && stepsUntil > 0) || undefined,
     realm,
     claimId,
     session,
@@ -106,13 +110,34 @@ export function lowerBarrier(state: MachineState, barrier: Barrier, touched: Tou
 }
 
 /**
- * Ends a hold's hand-back period once its session has acknowledged that the hold ended. The lock-delay still
- * applies.
+ * Ends a hold's hand-back period once its session has acknowledged that the hold ended. The lock-delay and the step
+ * leases still apply.
  */
 export function acknowledgeEnd(state: MachineState, { grant }: Claim, touched: Touched): void {
   const { fence } = present(grant, "grant of a held claim");
   const barrier = state.barriers.get(fence);
-  if (barrier !== undefined) clearHandBack(state, barrier, touched);
+  if (barrier !== undefined) limitHandBackToSteps(state, barrier, touched);
+}
+
+/** Handles an operator's assertion that all work under a hold has stopped. The lock-delay still applies. */
+export function clearHandBack(state: MachineState, fence: number, touched: Touched): void {
+  detachSteps(state, fence);
+  const barrier = state.barriers.get(fence);
+  if (barrier !== undefined) limitHandBackToSteps(state, barrier, touched);
+}
+
+/** Makes the hand-back of an ended hold cover a step lease that has just been opened or renewed. */
+export function extendHandBack(state: MachineState, lease: Session): void {
+  const barrier = lease.stepFence === undefined ? undefined : state.barriers.get(lease.stepFence);
+  if (barrier !== undefined && barrier.handBackUntil < stepEnd(state, lease))
+    setHandBack(state, barrier, stepEnd(state, lease));
+}
+
+/** Handles the confirmation that a step has stopped. Does nothing for any other session. */
+export function confirmStep(state: MachineState, lease: Session, touched: Touched): void {
+  const barrier = lease.stepFence === undefined ? undefined : state.barriers.get(lease.stepFence);
+  detachStep(state, lease);
+  if (barrier?.awaitsOnlySteps === true) limitHandBackToSteps(state, barrier, touched);
 }
 
 /** Returns the barrier that the hold with this fencing token left on the named resource, if it is still there. */
@@ -121,13 +146,18 @@ export function findBarrier({ barriers }: ReadableState, name: string, fence: nu
   return barrier?.resources.some(({ resource }) => resource.name === name) ? barrier : undefined;
 }
 
-/** Ends a barrier's hand-back period, but neither its lock-delay nor its minimum hold time. */
-export function clearHandBack(state: MachineState, barrier: Barrier, touched: Touched): void {
-  const { fence } = barrier;
-  barrier.handBackUntil = 0;
+function limitHandBackToSteps(state: MachineState, barrier: Barrier, touched: Touched): void {
+  const until = stepsEnd(state, barrier.fence);
+  barrier.awaitsOnlySteps = until > 0 || undefined;
+  setHandBack(state, barrier, until);
+  if (barrierEnd(barrier) <= state.now) lowerBarrier(state, barrier, touched);
+}
+
+function setHandBack(state: MachineState, barrier: Barrier, until: number): void {
+  barrier.handBackUntil = until;
   for (const { resource } of barrier.resources) resource.barriers.byEnd = undefined;
-  if (barrier.delayUntil <= state.now) lowerBarrier(state, barrier, touched);
-  else state.deadlines.add({ at: barrier.delayUntil, kind: "barrier", id: String(fence) });
+  const at = barrierEnd(barrier);
+  if (at > state.now) state.deadlines.add({ at, kind: "barrier", id: String(barrier.fence) });
 }
 
 /**

@@ -69,6 +69,7 @@ export type UnstampedCommand =
   | SetTokenCommand
   | DeleteTokenCommand
   | ChangeKeysCommand
+  | RaiseFenceCommand
   | RaiseVersionCommand;
 
 export type Command = UnstampedCommand & Stamped;
@@ -87,6 +88,12 @@ export interface BootstrapCommand {
   readonly clusterId: string;
   readonly firstFence: number;
   readonly settings: Settings;
+}
+
+/** Raises the fencing token counter, and never lowers it. Each new leader proposes it (Guarantees §6). */
+interface RaiseFenceCommand {
+  readonly kind: "raise-fence";
+  readonly fence: number;
 }
 
 /** Advances cluster time, so that expired deadlines are handled. */
@@ -115,6 +122,10 @@ export interface OpenSessionCommand {
    * anonymous callers, and before `sharesVersion`.
    */
   readonly realm?: string | undefined;
+  /** True if `ttlMs` is the cluster's default, which may differ for a retry. Undefined before `defaultTtlVersion`. */
+  readonly isTtlDefault?: boolean | undefined;
+  /** Makes the session a step lease for this hold. Undefined before `stepLeasesVersion`. */
+  readonly stepOf?: OwnClaim | undefined;
 }
 
 /** Renews many sessions in one entry. */

@@ -35,7 +35,9 @@ import {
 } from "./records.ts";
 import { claimRejectionOf, leaveHolders, leaveQueue } from "./resources.ts";
 import { freeSlots } from "./semaphores/slots.ts";
-import { delayedHandBackVersion, namesVersion } from "./versions.ts";
+import { detachSteps } from "./step-leases.ts";
+import { addTombstone, markLost } from "./tombstones.ts";
+import { delayedHandBackVersion, namesVersion, unseenGrantsVersion } from "./versions.ts";
 
 const noResources: readonly ClaimedResource[] = [];
 
@@ -184,8 +186,7 @@ export function endSession(
   addTokenUsage(state, session.realm, "sessions", -1);
   countSession(state, session, -1);
   dropSessionMetadata(state, session);
-  state.tombstones.set(session.id, session);
-  state.ended.add(session);
+  addTombstone(state, session);
   countTtl(state, session.ttlMs, -1);
   for (const claim of state.table.claimsOf(session)) {
     const deadline = ownDeadline(claim);
@@ -196,7 +197,7 @@ export function endSession(
   }
   endAttemptsLeasedBy(state, session);
   if (isLost && reason !== "closed" && isNamedHolderSession(state, session.id))
-    session.end = { ...session.end, lost: "untold" };
+    markLost(state, session, "untold");
   state.budgetLeft--;
 }
 
@@ -274,8 +275,10 @@ export function endClaim(
   const isHandedBack = barrierKind === "hand-back";
   // A client that never learned of its hold has done no work under it.
   const isWithinMinHold = wasHeld && details.isUndelivered !== true && minHoldEnd(claim) > state.now;
+  const { fence = 0 } = claim.grant ?? {};
+  if (isHolderGone) detachSteps(state, fence);
   let hasBarrier = false;
-  if (barrierKind !== "nothing" || isWithinMinHold) {
+  if (barrierKind !== "nothing" || isWithinMinHold || state.stepLeases.get(fence) !== undefined) {
     const delayMs = barrierKind === "nothing" ? 0 : lockDelayOf(state, claim);
     const delayUntil = Math.max(details.at + delayMs, isWithinMinHold ? minHoldEnd(claim) : 0);
     const handBackUntil = isHandedBack ? handBackEnd(state, claim, details) : 0;
@@ -286,7 +289,9 @@ export function endClaim(
   if (isKey(claim)) return state.table.drop(claim);
   // Keep reporting the ended claim to a live session until the session acknowledges it. An ended session is
   // told only that the session itself has ended.
-  const mustNotify = isHandedBack || isHolderGone || details.isUndelivered === true;
+  // A named holder would take a notification for a loss, although none of its clients has worked under the grant.
+  const isNoLoss = state.version >= unseenGrantsVersion && session.isOneHolder;
+  const mustNotify = isHandedBack || isHolderGone || (details.isUndelivered === true && !isNoLoss);
   if (mustNotify && session.end === undefined) {
     session.unseenEnds.push(claim);
     countUnseenEnds(state, session, 1);

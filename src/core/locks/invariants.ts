@@ -88,7 +88,7 @@ function checkTable(state: MachineState): void {
     assert(ended.byId.positionOf(id) !== 0, "an acknowledged claim must be remembered", { id });
   const live = [...state.sessions.values()];
   held.check(live);
-  ended.check([...live, ...state.ended]);
+  ended.check([...live, ...state.tombstones.values()]);
 }
 
 function checkClaims(state: MachineState): void {
@@ -132,7 +132,8 @@ function checkClaims(state: MachineState): void {
 function checkTextLength(state: MachineState): void {
   const { held } = tableOf(state);
   let length = 0;
-  for (const session of state.sessions.values()) length += sessionTextLength(session);
+  for (const session of [...state.sessions.values(), ...state.lostHolders])
+    length += sessionTextLength(session);
   for (const { state: claimState, terms, requested } of state.claims.busy())
     if (claimState !== "ended") length += claimTextLength(terms, requested);
   for (let position = 1; position <= held.size; position++)
@@ -389,7 +390,7 @@ function checkOwners({ claims, owners, isOneHolder, ref }: Session): void {
 }
 
 function checkSessions(state: MachineState): void {
-  const { sessions, tombstones, sessionsByRef, ended, now, budgetLeft } = state;
+  const { sessions, tombstones, sessionsByRef, ended, lostHolders, now, budgetLeft } = state;
   for (const session of sessions.values()) {
     const { ref, seen, lastRenewal, graceLeftMs, ttlMs, expiresAt } = session;
     const details = { session: ref };
@@ -404,8 +405,8 @@ function checkSessions(state: MachineState): void {
     assert(sessionsByRef.get(ref) === session, "a session must be indexed by its ref", details);
     checkOwners(session);
   }
-  assert(ended.size === tombstones.size, "both lists of ended sessions must have the same length");
-  for (const { id, claims } of ended) {
+  assert(ended.size + lostHolders.size === tombstones.size, "each ended session must be in one list");
+  for (const { id, claims } of [...ended, ...lostHolders]) {
     assert(tombstones.has(id), "an ended session must be indexed by its ID", { id });
     assert(claims.size === 0, "an ended session must not have live claims", { id });
   }

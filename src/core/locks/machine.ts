@@ -21,6 +21,7 @@ import { reportJob, startAttempt } from "./jobs/attempts.ts";
 import { removeJob, startJob } from "./jobs/jobs.ts";
 import { changeKeys } from "./keys.ts";
 import { forgetClaims } from "./limits/forget-claims.ts";
+import { pruneTombstones } from "./limits/prune-tombstones.ts";
 import { deleteToken, setToken } from "./limits/tokens.ts";
 import { withResolvedNames } from "./names.ts";
 import { removeNotes, reserveNote, writeNote } from "./notes/lock-notes.ts";
@@ -29,15 +30,9 @@ import type { Outcome } from "./outcomes.ts";
 import type { ClaimChange, LiveResource, MachineState, Touched } from "./records.ts";
 import { endHandBack, revoke } from "./revoke.ts";
 import { deleteSemaphore, setSemaphore } from "./semaphores/semaphores.ts";
-import {
-  closeSession,
-  keepAlive,
-  killSession,
-  migrateNamedHolders,
-  openSession,
-  pruneTombstones,
-} from "./sessions.ts";
+import { closeSession, keepAlive, killSession, migrateNamedHolders, openSession } from "./sessions.ts";
 import { settingErrorsOf } from "./settings.ts";
+import { migrateLostHolders } from "./tombstones.ts";
 import { allQueuesVersion, oneHolderVersion, trimmedNamesVersion } from "./versions.ts";
 
 /**
@@ -45,7 +40,7 @@ import { allQueuesVersion, oneHolderVersion, trimmedNamesVersion } from "./versi
  * change must also keep the old behavior while `state.version` is lower
  * (docs/internals/decisions.md#7-versions-and-rolling-upgrades).
  */
-export const newestVersion = 14;
+export const newestVersion = 15;
 
 /**
  * The data was written by a newer release of Holdfast. It is not corrupt, and this build must not modify it.
@@ -116,6 +111,8 @@ function applyCommand(state: MachineState, command: Command | undefined): Outcom
   state.wallMs = command.wallMs;
   if (command.kind === "found") return bootstrap(state, command);
   if (state.settings === undefined) return { kind: "not-founded" };
+  // This precedes the sweep, which may grant claims.
+  if (command.kind === "raise-fence") state.fence = Math.max(state.fence, command.fence);
   state.budgetLeft = state.settings.sweepBudget;
   sweep(state);
   pruneTombstones(state);
@@ -135,6 +132,7 @@ function execute(
 ): Outcome {
   switch (command.kind) {
     case "advance-time":
+    case "raise-fence":
       return { kind: "done" };
     case "open-session":
       return openSession(state, command, touched);
@@ -220,6 +218,7 @@ function raiseVersion(state: MachineState, version: number, touched: Touched): O
   // Two leaders may each have proposed a version, and the later entry may carry the lower one.
   state.version = Math.max(state.version, version);
   if (state.version >= oneHolderVersion) migrateNamedHolders(state);
+  migrateLostHolders(state);
   return { kind: "done" };
 }
 

@@ -81,6 +81,11 @@ export interface Session {
    * treated as already used.
    */
   forgottenUpTo: number;
+  /**
+   * For a step lease, the fencing token of the hold under which its step works (`step-leases.ts`). Cleared once the
+   * step is known to have stopped.
+   */
+  stepFence?: number | undefined;
   end: SessionEnd | undefined;
 }
 
@@ -389,10 +394,12 @@ export interface Barrier {
   /** Cluster time at which the lock-delay ends (Chubby §2.4). */
   readonly delayUntil: number;
   /**
-   * End of the hand-back period, in cluster time: the lease expiry that the session had when the hold ended.
-   * 0 if there is no hand-back, or once the session has acknowledged that the hold ended.
+   * End of the hand-back period, in cluster time. It covers the lease that the session had when the hold ended, until
+   * the session acknowledges that end, and it covers the hold's step leases. 0 if there is no hand-back.
    */
   handBackUntil: number;
+  /** True if the hand-back lasts only for the step leases, and so ends with the last of them. */
+  awaitsOnlySteps?: boolean | undefined;
   /** Realm of the session that held the resources. */
   readonly realm: string | undefined;
   /**
@@ -644,8 +651,14 @@ export interface MachineState {
   readonly sessions: Map<string, Session>;
   /** Ended sessions, by ID. */
   readonly tombstones: Map<string, Session>;
-  /** The ended sessions, in the order in which they ended. */
+  /** The ended sessions other than `lostHolders`, in the order in which they are pruned. */
   readonly ended: OrderedSet<Session>;
+  /** The ended named holders whose loss is unacknowledged, oldest first (`tombstones.ts`). */
+  readonly lostHolders: OrderedSet<Session>;
+  /** `lostHolders` by realm (`realmOfSession`). Derived, so snapshots omit it. */
+  readonly lostHoldersByRealm: SetMap<string, Session>;
+  /** Live and ended sessions by their `stepFence`. Derived, so snapshots omit it. */
+  readonly stepLeases: SetMap<number, Session>;
   /** Live and ended sessions by ref. */
   readonly sessionsByRef: Map<string, Session>;
   /**

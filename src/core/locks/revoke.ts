@@ -3,7 +3,7 @@
  * revocation so that the holder can stop in time. The session's other holds are unaffected. See Guarantees
  * §8.
  */
-import { acknowledgeEnd, clearHandBack, findBarrier } from "./barriers.ts";
+import { clearHandBack, findBarrier } from "./barriers.ts";
 import { lostOutcome } from "./claims.ts";
 import type { EndHandBackCommand, RevokeCommand } from "./commands.ts";
 import { endClaim, isLost } from "./endings.ts";
@@ -26,7 +26,7 @@ export function revoke(state: MachineState, command: RevokeCommand, touched: Tou
   if (claim.state === "ended") {
     if (claim.end?.reason !== "revoked")
       return isLost(claim) ? lostOutcome(claim) : { kind: "claim-ended", claim };
-    if (isGone && claim.grant !== undefined) acknowledgeEnd(state, claim, touched);
+    if (isGone && claim.grant !== undefined) clearHandBack(state, claim.grant.fence, touched);
     return { kind: "revoked", claim };
   }
   const until = Math.min(state.now + inMs, claim.revocation?.until ?? Infinity);
@@ -47,6 +47,6 @@ export function endHandBack(state: MachineState, command: EndHandBackCommand, to
   const { name, fence, note } = command;
   const barrier = findBarrier(state, name, fence);
   if (barrier === undefined || barrier.handBackUntil <= state.now) return { kind: "no-hand-back" };
-  clearHandBack(state, barrier, touched);
+  clearHandBack(state, fence, touched);
   return { kind: "hand-back-ended", name, fence, vouched: note };
 }

@@ -1,20 +1,21 @@
 /**
- * Session lifecycle: open, renew, close, kill, and prune ended sessions. A deposed leader can neither renew
+ * Session lifecycle: open, renew, close and kill. A deposed leader can neither renew
  * nor expire a session (etcd #12528, #15247), because these operations take effect only through applied log
  * entries. See Guarantees §1 rules 3–6, §2.
  */
 import { present } from "../../base/assert.ts";
-import { acknowledgeEnd } from "./barriers.ts";
+import { acknowledgeEnd, clearHandBack, confirmStep, extendHandBack } from "./barriers.ts";
 import {
   type CloseSessionCommand,
   isSameMetadata,
   type KeepAliveItem,
   type KillCommand,
   type OpenSessionCommand,
+  type OwnClaim,
 } from "./commands.ts";
 import { indexWaiter } from "./deadlocks/wait-index.ts";
-import { countTtl, endSession, forgetBeyond, isNamedHolderSession, rememberEnded } from "./endings.ts";
-import { endDueOf, quotaAfterSweep } from "./expiry.ts";
+import { countTtl, endSession, isLost, isNamedHolderSession, rememberEnded } from "./endings.ts";
+import { endDueAround, endDueOf, quotaAfterSweep } from "./expiry.ts";
 import { countSession, countUnseenEnds } from "./limits/memory-usage.ts";
 import { addTokenUsage, tokenOfRealm, tokenQuota } from "./limits/quotas.ts";
 import type { KeepAliveOutcome, Outcome, SessionEnded, SessionUnknown } from "./outcomes.ts";
@@ -29,10 +30,9 @@ import {
   tokenNameIn,
 } from "./records.ts";
 import { grantedTtlMs } from "./settings.ts";
+import { detachSteps, stepsPerHoldMax } from "./step-leases.ts";
+import { addTombstone, lostHoldersQuota, markLost, removeTombstone } from "./tombstones.ts";
 import { oneHolderVersion } from "./versions.ts";
-
-/** Maximum number of expired tombstones that one entry removes. */
-const pruneBatchMax = 8;
 
 type SessionLookup = Session | SessionEnded | SessionUnknown;
 
@@ -76,6 +76,12 @@ export function openSession(state: MachineState, command: OpenSessionCommand, to
     return { kind: "token-unknown", name: tokenNameIn(realm) };
   const quota = quotaAfterSweep(state, () => tokenQuota(state, realm, "sessions"));
   if (quota !== undefined) return quota;
+  const losses = isNamedHolder ? lostHoldersQuota(state, { id: command.sessionId, realm }) : undefined;
+  if (losses !== undefined) return losses;
+  const { stepOf } = command;
+  if (stepOf !== undefined) endDueAround(state, stepOf.sessionId, touched);
+  const stepFence = stepOf && fenceForStep(state, stepOf);
+  if (typeof stepFence === "object") return stepFence;
   const ttlMs = grantedTtlMs(settings, command.ttlMs);
   const fresh = {
     ttlMs,
@@ -97,9 +103,26 @@ export function openSession(state: MachineState, command: OpenSessionCommand, to
     seen: 0,
     forgottenRevision: 0,
     forgottenUpTo: 0,
+    stepFence,
     ...fresh,
   });
+  extendHandBack(state, session);
   return { kind: "session", session, created: true };
+}
+
+/**
+ * Returns the fencing token for a new step lease, or the outcome that rejects it. A hold that has exceeded its max-hold
+ * takes a lease during its hand-back, because only then does its client find that it cannot stop the work.
+ */
+function fenceForStep(state: MachineState, { sessionId, claimId }: OwnClaim): number | Outcome {
+  const claim = state.table.claim(claimId);
+  if (claim?.session.id !== sessionId || claim.grant === undefined) return { kind: "claim-unknown" };
+  const { grant, end } = claim;
+  const { handBackUntil = 0 } = state.barriers.get(grant.fence) ?? {};
+  if (end !== undefined && (end.reason !== "max-hold" || handBackUntil <= state.now))
+    return isLost(claim) ? { kind: "claim-lost", claim, reason: end.reason } : { kind: "claim-ended", claim };
+  const isFull = (state.stepLeases.get(grant.fence)?.size ?? 0) >= stepsPerHoldMax;
+  return isFull ? { kind: "quota", limit: "stepsPerHold", max: stepsPerHoldMax } : grant.fence;
 }
 
 /**
@@ -112,8 +135,7 @@ function reopen(
   session: Session,
   fresh: Partial<PlainSession> & Pick<Session, "expiresAt">,
 ): Session {
-  state.tombstones.delete(session.id);
-  state.ended.remove(session);
+  removeTombstone(state, session);
   const { expiresAt, createdWallMs } = session;
   Object.assign(session, fresh, {
     expiresAt: Math.max(expiresAt, fresh.expiresAt),
@@ -178,6 +200,7 @@ export function insertSession(state: MachineState, fields: PlainSession): Sessio
     seen: fields.seen,
     forgottenRevision: fields.forgottenRevision,
     forgottenUpTo: fields.forgottenUpTo,
+    stepFence: fields.stepFence,
     end,
     claims: state.table.createSessionClaims(),
     owners: new Map(),
@@ -185,10 +208,9 @@ export function insertSession(state: MachineState, fields: PlainSession): Sessio
     unseenEnds: [],
   };
   state.sessionsByRef.set(ref, session);
-  if (end !== undefined) {
-    state.tombstones.set(id, session);
-    state.ended.add(session);
-  } else activate(state, session);
+  if (session.stepFence !== undefined) state.stepLeases.add(session.stepFence, session);
+  if (end === undefined) activate(state, session);
+  else addTombstone(state, session);
   return session;
 }
 
@@ -203,7 +225,8 @@ function activate(state: MachineState, session: Session): void {
 
 function hasSameOptions(session: Session, command: OpenSessionCommand): boolean {
   return (
-    session.askedTtlMs === command.ttlMs &&
+    (session.askedTtlMs === command.ttlMs || command.isTtlDefault === true) &&
+    (session.stepFence === undefined) === (command.stepOf === undefined) &&
     session.lockDelayMs === command.lockDelayMs &&
     session.label === command.label &&
     isSameMetadata(session.metadata, command.metadata)
@@ -238,6 +261,7 @@ function renew(state: MachineState, session: Session): void {
   session.expiresAt = Math.max(session.expiresAt, state.now + session.ttlMs);
   session.graceLeftMs = session.ttlMs;
   session.lastRenewal = state.revision;
+  extendHandBack(state, session);
 }
 
 /** Closes a session cleanly, without lock-delays. Idempotent. */
@@ -247,6 +271,7 @@ export function closeSession(state: MachineState, command: CloseSessionCommand, 
   const found = "kind" in session && session.kind === "session-ended" ? session.session : session;
   if (createdWallMs !== undefined && !("kind" in found) && found.createdWallMs !== createdWallMs)
     return { kind: "session-unknown" };
+  if (!("kind" in found)) confirmStep(state, found, touched);
   if (!("kind" in session)) {
     const { unseenEnds } = session;
     endSession(state, session, { reason: "closed", at: state.now, note: "" }, touched);
@@ -262,13 +287,13 @@ export function closeSession(state: MachineState, command: CloseSessionCommand, 
     return { kind: "session-closed", session: ended };
   // The close response reports the lost holds to the caller, which counts as acknowledging them. The named
   // holder can then be used again.
-  if (end?.lost === "untold") ended.end = { ...end, lost: "told" };
+  if (end?.lost === "untold") markLost(state, ended, "told");
   return session;
 }
 
 /**
  * Acknowledges all of the session's ended holds. By closing a named holder's session, the caller asserts that
- * none of the holder's processes is still working.
+ * none of the holder's processes is still working, other than those with a step lease.
  */
 function acknowledgeAll(
   state: MachineState,
@@ -278,7 +303,7 @@ function acknowledgeAll(
 ): void {
   session.seen = state.revision;
   for (const claim of unseenEnds) acknowledgeEnd(state, claim, touched);
-  endHandBacks(state, session, touched);
+  for (const claim of handedBackIn(state, session)) acknowledgeEnd(state, claim, touched);
 }
 
 /**
@@ -299,8 +324,7 @@ export function killSession(state: MachineState, command: KillCommand, touched: 
     if (command.kind === "kill-gone-session") {
       // No hand-back is needed for current or previously lost holds, because the client has stopped.
       found.expiresAt = state.now;
-      for (const claim of found.unseenEnds) acknowledgeEnd(state, claim, touched);
-      endHandBacks(state, found, touched);
+      clearHandBacks(state, found, touched);
     }
     endSession(state, found, { reason: "killed", at: state.now, note: command.note }, touched);
     return { kind: "session-killed", session: found, ...vouched };
@@ -312,34 +336,24 @@ export function killSession(state: MachineState, command: KillCommand, touched: 
     // If any of the session's ended holds has been evicted, its barriers can no longer be found, so report
     // the session as unknown.
     if (session.forgottenRevision >= end.revision) return { kind: "session-unknown" };
-    endHandBacks(state, session, touched);
+    clearHandBacks(state, session, touched);
   }
   return { kind: "session-killed", session, ...vouched };
 }
 
-/**
- * Cancels the hand-backs for holds that were lost when the session ended. For a named holder, also cancels
- * the hand-backs for holds that were lost earlier.
- */
-function endHandBacks(state: MachineState, { claims }: Session, touched: Touched): void {
-  for (const claim of claims.ended()) {
-    const { handBackUntil = 0 } = state.barriers.get(claim.grant?.fence ?? 0) ?? {};
-    if (handBackUntil > 0) acknowledgeEnd(state, claim, touched);
-  }
+/** Handles an operator's assertion that the session's client has stopped, and so have the steps under its holds. */
+function clearHandBacks(state: MachineState, session: Session, touched: Touched): void {
+  confirmStep(state, session, touched);
+  for (const { grant } of state.table.claimsOf(session))
+    if (grant !== undefined) detachSteps(state, grant.fence);
+  for (const { grant } of [...session.unseenEnds, ...handedBackIn(state, session)])
+    clearHandBack(state, present(grant, "grant of a held claim").fence, touched);
 }
 
-/** Removes expired tombstones. If there are too many tombstones, also removes the oldest ones. */
-export function pruneTombstones(state: MachineState): void {
-  const { tombstoneMs, tombstones, sweepBudget } = present(state.settings, "settings");
-  for (let pruned = 0; ; pruned++) {
-    const session = state.ended.first();
-    if (session === undefined) return;
-    const isOld = present(session.end, "end of an ended session").at + tombstoneMs <= state.now;
-    const max = state.tombstones.size > tombstones ? sweepBudget : isOld ? pruneBatchMax : 0;
-    if (pruned >= max) return;
-    state.ended.remove(session);
-    state.tombstones.delete(session.id);
-    state.sessionsByRef.delete(session.ref);
-    forgetBeyond(state, 0, Infinity, session);
-  }
+/** Returns the session's remembered claims that have a hand-back. */
+function handedBackIn({ barriers }: MachineState, { claims }: Session): readonly Claim[] {
+  const found: Claim[] = [];
+  for (const claim of claims.ended())
+    if ((barriers.get(claim.grant?.fence ?? 0)?.handBackUntil ?? 0) > 0) found.push(claim);
+  return found;
 }

@@ -97,3 +97,18 @@ export const indexedSearchVersion = 14;
 
 /** First version in which all members rank a wrong clock as worse than low memory. */
 export const clockRankVersion = 14;
+
+/** First version with step leases. */
+export const stepLeasesVersion = 15;
+
+/** First version that keeps a named holder's unacknowledged loss apart from the other ended sessions. */
+export const keptLossesVersion = 15;
+
+/** First version in which a grant that no client has seen is not a named holder's loss. */
+export const unseenGrantsVersion = 15;
+
+/** First version in which a retried open that specifies no TTL matches any TTL. */
+export const defaultTtlVersion = 15;
+
+/** First version with `raise-fence`. */
+export const raiseFenceVersion = 15;

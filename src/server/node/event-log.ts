@@ -79,6 +79,11 @@ export class EventLog {
       case "leader-unfit":
       case "leader-slow":
         return this.#options.log("warn", kind, fields);
+      case "fence-floor-deferred": {
+        const text =
+          "no quorum agrees on the time, so fencing tokens are not yet safe from a rollback of all disks; check the members' clocks";
+        return this.#options.log("warn", kind, { text });
+      }
       default:
         return this.#options.log("info", kind, fields);
     }

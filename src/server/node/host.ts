@@ -28,7 +28,18 @@ import type { SnapshotMaker } from "./snapshot-maker.ts";
 import type { SnapshotEvent } from "./snapshots.ts";
 
 /** An event for logs, metrics and traces. */
-export type NodeEvent = TraceEvent | SnapshotEvent | Disagreement | VersionEvent | SlowLeaderEvent;
+export type NodeEvent =
+  | TraceEvent
+  | SnapshotEvent
+  | Disagreement
+  | VersionEvent
+  | SlowLeaderEvent
+  | FenceFloorEvent;
+
+/** A new leader found no time on which a quorum agrees, or has found one since. */
+interface FenceFloorEvent {
+  readonly kind: "fence-floor-deferred" | "fence-floor-raised";
+}
 
 /** The leader that is stepping aside has recently spent `ticks` in slow writes. */
 interface SlowLeaderEvent {
@@ -55,8 +66,10 @@ export interface Timings {
 export interface NodeHost {
   /** Returns monotonic milliseconds. Only differences are meaningful. */
   monotonicMs(): number;
-  /** Returns Unix time in milliseconds, for display. */
+  /** Returns Unix time in milliseconds. No lease depends on it. */
   wallMs(): number;
+  /** Returns another member's `wallMs`, or a little less. Undefined without a recent reading. */
+  wallMsOf(member: MemberId): number | undefined;
   /** Schedules `turn` to run once, after the events that are currently pending. */
   defer(turn: () => void): void;
   send(to: MemberId, message: PeerMessage): void;

@@ -11,6 +11,7 @@ import { nextDeadline } from "../../core/locks/expiry.ts";
 import { hasBootstrapped, timeLogIntervalMs } from "../../core/locks/machine.ts";
 import type { KeepAliveOutcome, Outcome } from "../../core/locks/outcomes.ts";
 import type { Claim, ClaimChange, MachineState } from "../../core/locks/records.ts";
+import { raiseFenceVersion } from "../../core/locks/versions.ts";
 import { replicasWithout } from "../../core/raft/configuration.ts";
 import type { Raft } from "../../core/raft/raft.ts";
 import type { LogIndex, ReadReady } from "../../core/raft/types.ts";
@@ -18,6 +19,7 @@ import type { Attachments } from "./attachments.ts";
 import { Cancellations } from "./cancellations.ts";
 import { type ClusterClock, createClusterClock } from "./clock.ts";
 import type { HoldfastNode, NotLeading, Proposal, ReadReply, Reply, View } from "./contract.ts";
+import { agreedWallMs, fenceFloorAt } from "./fence-floor.ts";
 import { HandOffs } from "./hand-offs.ts";
 import type { NodeHost, RetainedOptions } from "./host.ts";
 import { ProposalAdmission } from "./proposal-admission.ts";
@@ -115,6 +117,7 @@ export class LeaderTerm {
   #isTimeProposed = false;
   #isBootstrapProposed = false;
   #isVersionProposed = false;
+  #fenceFloor: "due" | "deferred" | "proposed" = "due";
   #isForgetProposed = false;
   #forgetCheckAt = 0;
   #quorumBudget: QuorumBudget | undefined;
@@ -341,6 +344,7 @@ export class LeaderTerm {
     this.#maybeAdvanceTime(now);
     this.#maybeFreeLogSpace();
     this.#maybeRaiseVersion();
+    this.#maybeRaiseFence();
     this.#maybeForgetClaims(now);
   }
 
@@ -378,6 +382,27 @@ export class LeaderTerm {
     this.#queue.add({ kind: "raise-version", version: common }, () => {
       this.#isVersionProposed = false;
     });
+    this.#deps.requestTurn();
+  }
+
+  /**
+   * Raises the fencing token counter once per term, ahead of every other command. A leader that cannot confirm the time
+   * serves anyway, and raises the counter when it can.
+   */
+  #maybeRaiseFence(): void {
+    if (this.#fenceFloor === "proposed" || !this.#isBootstrapped || this.#state.version < raiseFenceVersion)
+      return;
+    const { self } = this.#options.raft;
+    const wallMs = agreedWallMs(this.#raft.status().configuration.configuration, (voter) =>
+      voter === self ? this.#host.wallMs() : this.#host.wallMsOf(voter),
+    );
+    const next = wallMs === undefined ? "deferred" : "proposed";
+    if (next === this.#fenceFloor) return;
+    if (next === "deferred") this.#host.trace({ kind: "fence-floor-deferred" });
+    else if (this.#fenceFloor === "deferred") this.#host.trace({ kind: "fence-floor-raised" });
+    this.#fenceFloor = next;
+    if (wallMs === undefined) return;
+    this.#queue.addFirst({ kind: "raise-fence", fence: fenceFloorAt(wallMs) }, () => undefined);
     this.#deps.requestTurn();
   }
 
@@ -421,7 +446,7 @@ export class LeaderTerm {
     const hasTermStarted = this.#state.revision >= this.#raft.termStartIndex;
     if (this.#isBootstrapped || this.#isBootstrapProposed || !hasTermStarted) return;
     this.#isBootstrapProposed = true;
-    const firstFence = Math.floor(this.#host.wallMs() / 1000) * 2 ** 20;
+    const firstFence = fenceFloorAt(this.#host.wallMs());
     this.#queue.addFirst({ kind: "found", clusterId, firstFence, settings }, () => undefined);
   }
 
@@ -433,6 +458,7 @@ export class LeaderTerm {
    */
   closeBatch(): void {
     this.#maybeBootstrap();
+    if (this.#fenceFloor === "due") this.#maybeRaiseFence();
     const taken = this.#takeBatch();
     const wallMs = Math.floor(this.#host.wallMs());
     const batch: {
@@ -502,6 +528,7 @@ export class LeaderTerm {
     // Each entry handles a limited number of deadlines. If more expired deadlines remain, propose another
     // time entry immediately.
     if (this.isServing) this.#maybeAdvanceTime(this.#state.now);
+    if (this.#fenceFloor === "due") this.#maybeRaiseFence();
     if (this.#queue.size > 0) this.#deps.requestTurn();
   }
 

@@ -40,6 +40,8 @@ export interface TransportEvents {
   clients?(from: MemberId, text: string): void;
   /** Reports that a connection that this node dialed is ready for messages. */
   dialed?(): void;
+  /** Reports that a connection to or from this member is ready for messages. */
+  connected?(member: MemberId): void;
   /** Reports that a connection to this member closed, so proxied messages sent on it may be lost. */
   cut?(member: MemberId): void;
   /**

@@ -20,7 +20,7 @@ export interface TcpTransportOptions {
   /** The address to listen on. Port 0 picks a free port. */
   readonly listen: { readonly host: string; readonly port: number };
   readonly identity: Identity;
-  /** The default session TTL. */
+  /** The default session TTL plus the lock-delay. */
   readonly leaseMs: number;
   /** A unique ID generated each time the process starts. 1 to 64 printable characters. */
   readonly bootId: string;

@@ -499,6 +499,7 @@ class SocketTransport implements TcpTransport, ConnectionOwner, PeerOwner, Boots
     if (connection.direction === "out") this.#rejectionPolicy.clear(hello.name);
     peer.opened(connection);
     if (connection.direction === "out") this.#events.dialed?.();
+    this.#events.connected?.(member);
     this.#maybeEnter();
   }
 

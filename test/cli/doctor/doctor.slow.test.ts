@@ -842,6 +842,7 @@ describe("log dump", () => {
       "report-job": { kind: "report-job", ...session, claimId, report: { outcome: "failed" } },
       "remove-job": { kind: "remove-job", wallMs, name: "old" },
       "end-hand-back": { kind: "end-hand-back", wallMs, name: "old", fence: 7, note: "why" },
+      "raise-fence": { kind: "raise-fence", wallMs, fence: 7 },
       "forget-claims": { kind: "forget-claims", wallMs, count: 3 },
       "set-token": {
         kind: "set-token",
@@ -932,6 +933,7 @@ describe("log dump", () => {
       { kind: "report-job", ...ref },
       { kind: "remove-job", name: "old" },
       { kind: "end-hand-back", fence: 7 },
+      { kind: "raise-fence", fence: 7 },
       { kind: "forget-claims", count: 3 },
       { kind: "set-token", name: "ci" },
       { kind: "delete-token" },

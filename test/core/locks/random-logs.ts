@@ -20,11 +20,13 @@ import {
   namesVersion,
   notesVersion,
   onceVersion,
+  raiseFenceVersion,
   revokeByFenceVersion,
   revokeVersion,
   severalVersion,
   sharesVersion,
   slotsVersion,
+  stepLeasesVersion,
   tokensVersion,
 } from "../../../src/core/locks/versions.ts";
 import type { Proposal } from "../../../src/server/node/contract.ts";
@@ -51,6 +53,7 @@ export class RandomLog {
   readonly #version: number;
   readonly #sessions: readonly string[];
   readonly #claims: string[] = [];
+  readonly #steps: string[] = [];
   /** The probability that a step advances time. Lower values make more deadlines expire together. */
   readonly #pace: number;
   readonly #ttlMs: number | undefined;
@@ -98,6 +101,9 @@ export class RandomLog {
     const version = this.#version;
     const what = between(0, 99);
     if (what < 40) return this.#acquire();
+    if (version >= stepLeasesVersion && chance(0.25)) return this.#stepCommand();
+    if (version >= raiseFenceVersion && chance(0.02))
+      return { kind: "raise-fence", fence: state.fence + between(-5, 5) };
     if (version >= notesVersion && chance(0.15)) return this.#writeNote();
     if (version >= attemptsVersion && chance(0.25)) return this.#attemptCommand();
     if (version >= jobsVersion && chance(0.25)) return this.#jobCommand();
@@ -160,6 +166,30 @@ export class RandomLog {
     };
     if (text !== "" && chance(0.4)) return { kind: "reserve-note", ...fields };
     return { kind: "write-note", ...fields, seen, replaces: pick([undefined, undefined, "x"]) };
+  }
+
+  /** Opens a step lease under one of the newest claims, or renews, closes or kills one. */
+  #stepCommand(): Proposal {
+    const { pick, between } = this.#random;
+    const what = between(0, 9);
+    if (what < 4 || this.#steps.length === 0) {
+      const id = `t${this.#steps.length}`;
+      const holds = this.#claims.filter(
+        (claimId) => this.machine.state.claims.get(claimId)?.grant !== undefined,
+      );
+      const claimId = pick(holds.length === 0 ? ["none"] : holds.slice(-4));
+      const sessionId = this.machine.state.claims.get(claimId)?.session.id ?? "none";
+      this.#steps.push(id);
+      return { ...this.#open(id), stepOf: { sessionId, claimId } } as Proposal;
+    }
+    const sessionId = pick(this.#steps.slice(-3));
+    if (what < 7) return { kind: "keep-alive", items: [{ sessionId, seen: 0 }] };
+    if (what < 9) return { kind: "close-session", sessionId };
+    return {
+      kind: pick(["kill-session", "kill-gone-session"] as const),
+      sessionRef: refOf(sessionId),
+      note: "",
+    };
   }
 
   #commandByFence(): Proposal {

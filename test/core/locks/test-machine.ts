@@ -153,8 +153,12 @@ export class TestMachine {
       label?: string;
       metadata?: AcquireOptions["metadata"];
       realm?: string | undefined;
+      isTtlDefault?: true;
+      /** The ID of a claim. */
+      stepOf?: string;
     } = {},
   ): Outcome {
+    const { stepOf } = options;
     return this.do({
       kind: "open-session",
       sessionId: id,
@@ -164,6 +168,9 @@ export class TestMachine {
       label: options.label ?? id,
       metadata: options.metadata ?? [],
       realm: options.realm,
+      isTtlDefault: options.isTtlDefault,
+      stepOf:
+        stepOf === undefined ? undefined : { sessionId: this.claim(stepOf).session.id, claimId: stepOf },
     });
   }
 

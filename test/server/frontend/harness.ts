@@ -321,9 +321,8 @@ export async function startServer(
   } = {},
 ): Promise<ServerFixture> {
   const member = startMember(options.settings, undefined, options.nodeLimits);
-  // Wait for the entry with which a new leader raises the cluster version. Otherwise, that entry could appear
-  // among a test's own entries.
-  await until(() => member.node.leaderView()?.state.version === newestVersion);
+  // Otherwise, the leader's entries could appear among a test's own.
+  await untilStarted(member);
   const node = options.wrap === undefined ? member.node : options.wrap(member.node);
   const served = await serve(node, options).catch((error) => {
     member.stop();
@@ -384,3 +383,8 @@ export function rawConnection(port: number, text: string): RawConnection {
 }
 
 type NodeLimits = NonNullable<Parameters<typeof createTestNode>[0]["limits"]>;
+
+/** Waits for a new cluster's own entries: the term's no-op, `found`, `raise-version` and `raise-fence`. */
+export async function untilStarted({ node }: MemberFixture): Promise<void> {
+  await until(() => node.leaderView()?.state.version === newestVersion && node.staleView().revision >= 4);
+}

@@ -64,6 +64,8 @@ export class DriverFixture {
   beforeEachTurn: () => unknown = () => undefined;
   /** The peer status that the transport reports. */
   peers: readonly PeerStatus[] = [];
+  /** The other members' wall clocks. This node's reads 1,700,000,000,000. */
+  readonly peerWallMs = new Map<string, number>();
   /** The problems that the host reports. */
   problems: readonly MemberProblem[] = [];
   #write: ((error: Error | undefined) => void) | undefined;
@@ -125,6 +127,7 @@ export class DriverFixture {
       host: {
         monotonicMs: () => this.monotonicMs,
         wallMs: () => 1_700_000_000_000,
+        wallMsOf: (member) => this.peerWallMs.get(member),
         defer: (turn) => this.#turns.push(turn),
         send: (to, message) => this.sent.push({ to, message }),
         peers: () => this.peers,

@@ -57,6 +57,7 @@ const usesReserve: Readonly<Record<Proposal["kind"], boolean>> = {
   found: false,
   "advance-time": false,
   "forget-claims": false,
+  "raise-fence": false,
   "open-session": false,
   "keep-alive": false,
   acquire: false,

@@ -17,6 +17,8 @@ export interface VirtualRunOptions {
   readonly stopMs?: number;
   /** How long a background process outlives the command. Only KILL ends it sooner. */
   readonly leftoverMs?: number;
+  /** The command ignores every signal, as another user's process does. */
+  readonly isUnsignalable?: boolean;
   readonly onStart?: (command: VirtualCommand) => void;
   readonly faults?: Faults | undefined;
   readonly environment?: Launch["environment"];
@@ -179,6 +181,7 @@ export class VirtualCommand implements RunningCommand {
   }
 
   signal(signal: NodeJS.Signals): void {
+    if (this.#options.isUnsignalable) return;
     this.signalCommand(signal);
     if (signal === "SIGKILL") this.span.endMs = Math.min(this.span.endMs, this.#world.nowMs);
     for (const nested of this.#nested) {
@@ -205,6 +208,10 @@ export class VirtualCommand implements RunningCommand {
 
   members(): readonly number[] {
     return this.isGone() ? [] : [this.pid];
+  }
+
+  unsignalable(): readonly number[] {
+    return this.#options.isUnsignalable ? this.members() : [];
   }
 
   refresh(termination: Termination): boolean {

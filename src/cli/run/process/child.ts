@@ -16,7 +16,7 @@ import { withProcessMarker } from "../enclosing.ts";
 import { spawnExitCode } from "../plan.ts";
 import { BroadcastDetector } from "./broadcasts.ts";
 import { ProcessTree } from "./process-tree.ts";
-import { kill, processTable } from "./processes.ts";
+import { isUnsignalable, kill, processTable } from "./processes.ts";
 import { acquireReserves } from "./reserves.ts";
 import { Watchdog } from "./watchdog.ts";
 import type { Termination } from "./watchdog-orders.ts";
@@ -46,6 +46,8 @@ export interface RunningCommand {
   isGone(): boolean;
   /** Returns the running processes. The list is incomplete if /proc hides some. */
   members(): readonly number[];
+  /** Returns those of `members` that this process may not signal. */
+  unsignalable(members: readonly number[]): readonly number[];
   /**
    * Notices new processes and updates the watchdog. Call this several times per second. Returns false if the
    * watchdog or its timer is missing.
@@ -148,6 +150,7 @@ function childOf(
     signalBackground: (signal) => tree.signal(signal, processTable.read(process.pid)?.pgid),
     isGone: () => (isGone ||= !isHidden() && tree.isGone()),
     members,
+    unsignalable: (pids) => pids.filter(isUnsignalable),
     refresh: (termination) => {
       tree.observe();
       // The watchdog's STOP may arrive after a run that was only late has begun the grace period.

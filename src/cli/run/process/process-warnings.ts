@@ -5,7 +5,7 @@
 import { printable } from "../../../base/printable.ts";
 import type { RunReport } from "../report.ts";
 import type { RunningCommand } from "./child.ts";
-import { isUnsignalable, processTable } from "./processes.ts";
+import { processTable } from "./processes.ts";
 
 export interface NamedProcess {
   readonly pid: number;
@@ -59,11 +59,11 @@ export class ProcessWarnings {
   /** Call this after a signal that should end the command. Returns true if only unsignalable processes are left. */
   checkSurvivors(): boolean {
     const members = this.#group.members();
-    const processes = namedProcesses(members.filter(isUnsignalable));
+    const processes = namedProcesses(this.#group.unsignalable(members));
     if (processes.length > 0 && this.#watchesSurvivors) {
       this.#watchesSurvivors = false;
       this.#watchesUsers = false;
-      const text = `cannot signal ${formatProcesses(processes)}: it belongs to another user, and may keep running beside the next holder. ${remedy}`;
+      const text = `cannot signal ${formatProcesses(processes)}: it belongs to another user. The lock stays unavailable until that process exits, unless the lease runs out or an operator revokes it. ${remedy}`;
       this.#report.warn("survivors", text, { processes });
     }
     return processes.length > 0 && processes.length === members.length;
@@ -78,7 +78,7 @@ export class ProcessWarnings {
   }
 
   #checkUsers(): void {
-    const processes = namedProcesses(this.#group.members().filter(isUnsignalable));
+    const processes = namedProcesses(this.#group.unsignalable(this.#group.members()));
     if (processes.length === 0) return;
     this.#watchesUsers = false;
     const text = `warning: ${formatProcesses(processes)} belongs to another user, so it cannot be stopped if the lock is lost. ${remedy}`;

@@ -181,9 +181,9 @@ export function realmBytes({ realmMemory, idleHolds }: ReadableState, realm: str
   return (realmMemory.get(realm)?.bytes ?? 0) - idleHolds.sizeOf(realm) * savedByPacking;
 }
 
-/** Estimates the memory of ended claims and sessions, and of notes. */
-export function retainedBytes({ remembered, tombstones, noteBytes }: ReadableState): number {
-  return remembered.bytes + tombstones.size * recordBytes.session + noteBytes;
+/** Estimates the memory of ended claims and sessions, and of notes. A lost named holder counts as a live session. */
+export function retainedBytes({ remembered, ended, noteBytes }: ReadableState): number {
+  return remembered.bytes + ended.size * recordBytes.session + noteBytes;
 }
 
 /** Breaks down the sum of `liveBytes` and `retainedBytes`. The keys appear in metrics and in the API. */
@@ -194,7 +194,7 @@ export function bytesByKind(state: ReadableState): Readonly<Record<string, numbe
     claims: claimBytes(state),
     "lock-delays": state.recordBytes.barriers,
     notes: state.noteBytes,
-    "ended-sessions": state.tombstones.size * recordBytes.session,
+    "ended-sessions": state.ended.size * recordBytes.session,
     "ended-claims": bytes - numberedBytes,
     reclaimable: numberedBytes,
   };

@@ -101,6 +101,7 @@ function hashSessions(hasher: Hasher, state: MachineState, sum?: ResourceSum): v
   // Insertion order is part of the state, because the oldest sessions and claims are forgotten first.
   for (const session of state.sessions.values()) hashSession(hasher.text("session"), session, sum);
   for (const session of state.ended) hashSession(hasher.text("tombstone"), session);
+  for (const session of state.lostHolders) hashSession(hasher.text("lost-holder"), session);
   for (const id of state.remembered.ids()) hasher.text(id);
   for (const { name, text, fence, wallMs, realm, keys, reserved, isProgress } of state.notes.values()) {
     hasher.text("note").text(name).text(text).uint(fence).uint(wallMs);
@@ -166,6 +167,7 @@ function hashSession(hasher: Hasher, session: Session, sum?: ResourceSum): void 
   hasher.uint(session.lastRenewal).uint(session.seen);
   hasher.uint(session.forgottenUpTo).uint(session.forgottenRevision);
   if (session.realm !== undefined) hasher.text("realm").text(session.realm);
+  if (session.stepFence !== undefined) hasher.text("step").uint(session.stepFence);
   hashMetadata(hasher, session.metadata);
   for (const claim of session.unseenEnds) hashClaim(hasher.text("unseen"), claim);
   const { end } = session;
@@ -250,6 +252,7 @@ function hashResource(hasher: Hasher, resource: LiveResource): void {
 /** Hashes the part of a barrier that applies to this resource. */
 function hashBarrier(hasher: Hasher, barrier: Barrier, resource: LiveResource): void {
   hasher.uint(barrier.fence).uint(barrier.delayUntil).uint(barrier.handBackUntil);
+  if (barrier.awaitsOnlySteps === true) hasher.text("only-steps");
   if (barrier.realm !== undefined) hasher.text("realm").text(barrier.realm);
   for (const claimed of barrier.resources) {
     if (claimed.resource !== resource) continue;

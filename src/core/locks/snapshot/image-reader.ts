@@ -261,13 +261,14 @@ export class ImageReader {
   }
 
   #addBarrier(image: BarrierImage): void {
-    const { fence, delayUntil, handBackUntil, realm, resources, slots, claimId, sessionId } = image;
+    const { fence, delayUntil, handBackUntil, awaitsOnlySteps, realm, resources, slots, claimId, sessionId } =
+      image;
     const state = this.#state;
     if (state.barriers.has(fence)) throw new ImageError(`duplicate barrier for fencing token ${fence}`);
     const claimed = resources.map((one, i) =>
       this.#resolveResource(`barrier for fencing token ${fence}`, one, slots?.[i]),
     );
-    const barrier = { fence, resources: claimed, delayUntil, handBackUntil, realm };
+    const barrier = { fence, resources: claimed, delayUntil, handBackUntil, awaitsOnlySteps, realm };
     if (claimId === undefined) return addBarrier(state, barrier);
     const session = state.sessions.get(sessionId ?? "");
     if (session === undefined)

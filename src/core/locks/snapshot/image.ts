@@ -150,6 +150,7 @@ export function* imageOf(state: MachineState): Generator<ImageRecord, void, unde
   for (const resource of standalone) yield resourceImage(resource);
   for (const session of state.sessions.values()) yield* sessionImages(session);
   for (const session of state.ended) yield* sessionImages(session);
+  for (const session of state.lostHolders) yield* sessionImages(session);
   for (const claimIds of inChunks(state.remembered.ids())) yield { kind: "remembered", claimIds };
   for (const resource of standalone)
     for (const kind of ["holders", "queue"] as const)
@@ -225,7 +226,7 @@ function claimImage(
 }
 
 function barrierImage(barrier: Barrier): BarrierImage {
-  const { fence, resources, delayUntil, handBackUntil, realm, session } = barrier;
+  const { fence, resources, delayUntil, handBackUntil, awaitsOnlySteps, realm, session } = barrier;
   const images = resources.map((claimed) => {
     const { permits, kept } = claimed.mode === "permits" ? claimed : { permits: 0, kept: 0 };
     return { name: claimed.resource.name, mode: claimed.mode, permits, kept };
@@ -237,7 +238,8 @@ function barrierImage(barrier: Barrier): BarrierImage {
     claimId: isStored ? barrier.claimId : undefined,
     sessionId: isStored ? session?.id : undefined,
   };
-  return { kind: "barrier", fence, delayUntil, handBackUntil, realm, resources: images, slots, ...claim };
+  const times = { delayUntil, handBackUntil, awaitsOnlySteps };
+  return { kind: "barrier", fence, ...times, realm, resources: images, slots, ...claim };
 }
 
 function* inChunks(ids: Iterable<string>): Generator<readonly string[], void, undefined> {

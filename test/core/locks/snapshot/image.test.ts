@@ -15,6 +15,7 @@ import { ImageError, ImageReader } from "../../../../src/core/locks/snapshot/ima
 import { jobsVersion } from "../../../../src/core/locks/versions.ts";
 import { createConfiguration } from "../../../../src/core/raft/configuration.ts";
 import { check } from "../../../support/prop.ts";
+import { testSeeds } from "../../../support/seed.ts";
 import { busy, history, play } from "../histories.ts";
 import { RandomLog } from "../random-logs.ts";
 import { TestMachine } from "../test-machine.ts";
@@ -305,6 +306,25 @@ it("a restored state has the jobs, reports, standbys and acknowledged claims, an
     }
   }
   expect([...seen].sort()).toEqual(["acknowledged", "jobs", "reports", "standbys"]);
+});
+
+it("a restored state has the step leases and lost named holders, and applies later entries alike", () => {
+  const seen = new Set<string>();
+  for (const seed of testSeeds(60)) {
+    const log = new RandomLog(createPrng(seed, "steps"), newestVersion);
+    const { state, log: entries } = log.machine;
+    for (let round = 0; round < 12; round++) {
+      for (const part of ["stepLeases", "lostHolders"] as const) if (state[part].size > 0) seen.add(part);
+      for (const barrier of state.barriers.values()) if (barrier.awaitsOnlySteps) seen.add("barrier");
+      const restored = restore(imageOf(state), newestVersion);
+      for (let step = 0; step < 10; step++) log.step();
+      for (const entry of entries.slice(-10)) apply(restored, entry);
+
+      checkLockState(restored);
+      expect(stateHash(restored), `seed ${seed}`).toBe(stateHash(state));
+    }
+  }
+  expect([...seen].sort()).toEqual(["barrier", "lostHolders", "stepLeases"]);
 });
 
 it("later entries do not modify an image's records, so they can be encoded afterward", () => {

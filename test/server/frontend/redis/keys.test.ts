@@ -8,8 +8,7 @@ import { execute } from "../../../../src/server/frontend/redis/commands.ts";
 import { Keys } from "../../../../src/server/frontend/redis/keys.ts";
 import { ErrorReply, ok, type RedisReply } from "../../../../src/server/frontend/redis/reply.ts";
 import type { HoldfastNode } from "../../../../src/server/node/contract.ts";
-import { until } from "../../../support/wait.ts";
-import { delegate, type MemberFixture, startMember } from "../harness.ts";
+import { delegate, type MemberFixture, startMember, untilStarted } from "../harness.ts";
 
 const members: MemberFixture[] = [];
 
@@ -30,7 +29,7 @@ async function start(
 ) {
   const member = startMember(settings);
   members.push(member);
-  await until(() => (member.node.leaderView()?.state.version ?? 0) >= 3);
+  await untilStarted(member);
   const node = delegate(member.node, overrides);
   const failures: unknown[] = [];
   const keys = new Keys({

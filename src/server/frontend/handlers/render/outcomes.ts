@@ -416,6 +416,10 @@ function quotaRemedyOf(limit: string): string {
   switch (limit) {
     case "noteBytes":
       return "Remove unneeded notes with `holdfast notes remove PREFIX`";
+    case "lostHolders":
+      return `Acknowledge the losses of named holders with \`holdfast release --as NAME\`, or ask an operator to expire them sooner with \`holdfast cluster settings set ttlMsMax DURATION\``;
+    case "stepsPerHold":
+      return "Run fewer steps at a time under this hold";
     case "tokens":
       return "Delete unneeded ones with `holdfast token delete TOKEN`";
     case "sessionsMax":

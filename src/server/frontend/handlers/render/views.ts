@@ -151,8 +151,8 @@ function revokedFromNamedHolder(session: Session, { state, clusterTimeMs }: View
   const reported = new Set(session.unseenEnds.map(({ id }) => id));
   const revoked = new Set<string>();
   let isAnyUnknown = false;
-  for (const { claimId, session: of, handBackUntil } of state.barriers.values()) {
-    if (handBackUntil <= clusterTimeMs) continue;
+  for (const { claimId, session: of, handBackUntil, awaitsOnlySteps } of state.barriers.values()) {
+    if (handBackUntil <= clusterTimeMs || awaitsOnlySteps === true) continue;
     if (claimId === undefined) isAnyUnknown = true;
     else if (of === session && !reported.has(claimId)) revoked.add(claimId);
   }

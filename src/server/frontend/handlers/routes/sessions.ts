@@ -7,9 +7,17 @@ import { allNames, hasRole } from "../../../../api/access.ts";
 import { isNamedSessionId, isWellFormed } from "../../../../api/names.ts";
 import { unreachable } from "../../../../base/assert.ts";
 import { scanEach } from "../../../../base/scan.ts";
+import type { OwnClaim } from "../../../../core/locks/commands.ts";
 import type { KeepAliveOutcome } from "../../../../core/locks/outcomes.ts";
 import { keysSessionId, type ReadableState, type Session } from "../../../../core/locks/records.ts";
-import { killGoneVersion, namesVersion, sharesVersion } from "../../../../core/locks/versions.ts";
+import { settingBounds } from "../../../../core/locks/settings.ts";
+import {
+  defaultTtlVersion,
+  killGoneVersion,
+  namesVersion,
+  sharesVersion,
+  stepLeasesVersion,
+} from "../../../../core/locks/versions.ts";
 import type { Proposal } from "../../../node/contract.ts";
 import type { AppliedProposal, Exchange } from "../exchange.ts";
 import { problemForOutcome, sessionEnded, sessionUnknown } from "../render/outcomes.ts";
@@ -28,11 +36,18 @@ import {
   checkPlainText,
   generateId,
   metadataOf,
+  ownClaimId,
   ownSessionId,
   sessionIdParam,
 } from "../request/fields.ts";
 import { createTextFilter } from "../request/list-params.ts";
 import { refOf } from "../request/session-ref.ts";
+
+const highestLimits = {
+  ttlMsMax: settingBounds.ttlMsMax.max,
+  lockDelayMsMax: settingBounds.lockDelayMsMax.max,
+  metadataBytes: settingBounds.metadataBytes.max,
+} as const;
 
 export function openSession(exchange: Exchange<"open-session">): void {
   const { body } = exchange.request;
@@ -41,22 +56,27 @@ export function openSession(exchange: Exchange<"open-session">): void {
   const label = body.label ?? "";
   if (!isWellFormed(label)) throw invalid("/label", "must be well-formed Unicode");
   const requestedId = body.sessionId ?? generateId(exchange, "sessionId");
-  const { version } = exchange.node.staleView().state;
+  const { version, sessions } = exchange.node.staleView().state;
   if (isNamedSessionId(requestedId) && version < namesVersion)
     throw new ProblemError(olderMembers("a named holder's session requires"));
   const sessionId = ownSessionId(exchange, requestedId);
+  // A limit may have been lowered since the first try. The lock machine rejects a retry that differs from that try.
+  const limits =
+    sessions.has(sessionId) && !isNamedSessionId(requestedId) ? { ...settings, ...highestLimits } : settings;
   const proposal: Proposal = {
     kind: "open-session",
     sessionId,
     sessionRef: refOf(sessionId),
-    ttlMs: atMost("/ttlMs", body.ttlMs ?? settings.defaultTtlMs, settings.ttlMsMax),
+    ttlMs: atMost("/ttlMs", body.ttlMs ?? settings.defaultTtlMs, limits.ttlMsMax),
     lockDelayMs:
       body.lockDelayMs === undefined
         ? undefined
-        : atMost("/lockDelayMs", body.lockDelayMs, settings.lockDelayMsMax),
+        : atMost("/lockDelayMs", body.lockDelayMs, limits.lockDelayMsMax),
     label,
-    metadata: metadataOf("/metadata", body.metadata, settings),
+    metadata: metadataOf("/metadata", body.metadata, limits),
     realm: version < sharesVersion ? undefined : exchange.request.caller.realm,
+    isTtlDefault: (body.ttlMs === undefined && version >= defaultTtlVersion) || undefined,
+    stepOf: stepHoldOf(exchange, requestedId),
   };
   const onApplied = ({ outcome, revision, view }: AppliedProposal): void => {
     if (outcome.kind === "session") {
@@ -79,6 +99,19 @@ export function openSession(exchange: Exchange<"open-session">): void {
     } else exchange.problem(problemForOutcome(outcome, view));
   };
   exchange.write(proposal, onApplied, { generatedIds: { sessionId: requestedId } });
+}
+
+function stepHoldOf(exchange: Exchange<"open-session">, requestedId: string): OwnClaim | undefined {
+  const { stepOf } = exchange.request.body;
+  if (stepOf === undefined) return undefined;
+  if (isNamedSessionId(requestedId))
+    throw invalid("/stepOf", "cannot be combined with a named holder's session ID");
+  if (exchange.node.staleView().state.version < stepLeasesVersion)
+    throw new ProblemError(olderMembers("a step lease requires"));
+  return {
+    sessionId: ownSessionId(exchange, stepOf.sessionId),
+    claimId: ownClaimId(exchange, stepOf.claimId),
+  };
 }
 
 export function keepAlive(exchange: Exchange<"keep-alive">): void {
@@ -165,7 +198,15 @@ function respondToEnd(
   if (outcome.kind !== end) return exchange.problem(problemForOutcome(outcome, view));
   const isVouched = outcome.kind === "session-killed" && outcome.vouched !== undefined;
   const exclusion = isVouched ? { mutualExclusion: "by fence only" } : undefined;
-  exchange.respond(200, { ...endedSessionView(outcome.session), ...exclusion });
+  const holdsInUse = countHoldsInUse(outcome.session, view.state) || undefined;
+  exchange.respond(200, { ...endedSessionView(outcome.session), holdsInUse, ...exclusion });
+}
+
+function countHoldsInUse({ claims, end }: Session, { barriers, stepLeases }: ReadableState): number {
+  let count = 0;
+  for (const { grant } of stepLeases.size > 0 && end !== undefined ? claims.ended(end.revision - 1) : [])
+    if (barriers.get(grant?.fence ?? 0)?.awaitsOnlySteps === true) count++;
+  return count;
 }
 
 /**
