@@ -47,6 +47,16 @@ export interface Identity {
   readonly isUnattended?: boolean | undefined;
   /** Only in state `new`: SHA-256 of the backup to restore from, as 64 hex digits. */
   readonly seed?: string | undefined;
+  /** Only with `seed`: how long the bootstrap waits for the old cluster's leases. The default is `restoreWaitMsMin`. */
+  readonly restoreWaitMs?: number | undefined;
+}
+
+/** Outlasts the leases that clients take by default: a scheduled run's TTL of two minutes, and a lock-delay. */
+export const restoreWaitMsMin = 125_000;
+
+/** Returns how long a node waits before it bootstraps a restored cluster, or 0 if it was not restored. */
+export function restoreWaitMsOf({ seed, restoreWaitMs = restoreWaitMsMin }: Identity): number {
+  return seed === undefined ? 0 : restoreWaitMs;
 }
 
 /** Returns true if the node belongs to a cluster and has not been removed. */

@@ -235,6 +235,17 @@ export const ownNode: Options = {
   "--data <dir>": ["this node's data directory", nonEmpty, env("HOLDFAST_DATA"), required],
 };
 
+/** The choices of a restore. */
+export const restoring: Options = {
+  "--tokens <choice>": [
+    "restore the backup's access tokens as they were, or as expired (required if it has any)",
+    (option) => option.choices(["keep", "expire"]),
+  ],
+  "--holders-are-gone":
+    "assert that all clients of the old cluster have stopped, and do not wait for their leases",
+  "--despite-clock": "restore even if the backup's timestamp is in the future",
+};
+
 export const page: Options = {
   "--limit <count>": [
     "return a single page of this many items (default: all items; 1,000 with -o json)",

@@ -86,6 +86,7 @@ it("a restored cluster keeps the backup's state, with a new cluster ID and highe
         node.id,
         "--data",
         node.dataPath,
+        "--holders-are-gone",
       ];
       const result = await holdfast(args, []);
       expect(result.code, result.stderr).toBe(0);
@@ -199,7 +200,7 @@ it("`recover` builds a backup from the surviving directories and reports which m
 
     const { id, dataPath } = first;
     const args = ["cluster", "restore", saved, "--config", fresh.configPath, "--id", id, "--data", dataPath];
-    const result = await holdfast(args, []);
+    const result = await holdfast([...args, "--holders-are-gone"], []);
     expect(result.code, result.stderr).toBe(0);
     first.start();
     expect(await lock(await fresh.leader(), "a-holder-of-the-new-one", "orders")).toBeGreaterThan(fence);

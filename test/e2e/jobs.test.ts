@@ -171,6 +171,7 @@ describe("holdfast jobs", () => {
           node.id,
           "--data",
           node.dataPath,
+          "--holders-are-gone",
         );
         node.start();
       }

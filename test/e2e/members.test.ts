@@ -132,7 +132,7 @@ async function restoredFrom(file: string): Promise<number> {
   const config = join(workDirectory, "restored.yaml");
   const data = join(workDirectory, "restored");
   const made = await holdfast(
-    ["cluster", "restore", file, "--config", config, "--id", "n1", "--data", data],
+    ["cluster", "restore", file, "--config", config, "--id", "n1", "--data", data, "--holders-are-gone"],
     [],
   );
   expect(made.code, made.stderr).toBe(0);

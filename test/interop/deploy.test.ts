@@ -234,21 +234,37 @@ describe.skipIf(!canRun)("a cluster deployed by following the manual", { timeout
   it("rejects a restore while any old node is running", async () => {
     await host(1).run('cp "$(ls /var/lib/holdfast-backup/* | tail -n 1)" saved.backup');
 
-    await expectRejected(1, "holdfast install --restore saved.backup", 78, "still running on n1, n2, n3");
+    await expectRejected(
+      1,
+      "holdfast install --restore saved.backup --tokens keep",
+      78,
+      "still running on n1, n2, n3",
+    );
   });
 
-  it("restores the timer's backup, warns about revived secrets, and issues higher fencing tokens", async () => {
+  it("restores the timer's backup, revives no secret unasked, and issues higher fencing tokens", async () => {
     await admin.run("scp root@10.0.0.1:saved.backup .");
     const before = await fence();
     await admin.run("holdfast token set billing --new-secret --now --to rotated.token");
 
-    const printed = await follow(blocksOf("backup-and-recovery.md", "## Restore"));
+    const [stop = "", copy = "", restore = "", ...afterward] = blocksOf(
+      "backup-and-recovery.md",
+      "## Restore",
+    );
 
-    expect(printed).toContain("these tokens return to their state in the backup: billing, daily-backup.");
+    const printed = await follow([stop, copy, restore]);
+    for (const number of [1, 2, 3]) await awaitReady(number);
+    await follow(afterward);
+
+    expect(printed).toContain("These tokens are restored as expired: billing, daily-backup.");
+    await expect(fence()).rejects.toMatchObject({ code: 77 });
+    await admin.run("holdfast token set billing --expires 0");
     expect(await fence()).toBeGreaterThan(before + 2 ** 31);
     await expect(admin.run("holdfast whoami --token-file rotated.token")).rejects.toMatchObject({ code: 77 });
-    expect(await host(2).run("holdfast install --restore saved.backup")).toContain("nothing was changed");
-  });
+    expect(await host(2).run("holdfast install --restore saved.backup --tokens expire")).toContain(
+      "nothing was changed",
+    );
+  }, 300_000);
 
   it("rejects a restart that would interrupt the quorum", async () => {
     await host(3).powerOff();
@@ -284,9 +300,12 @@ describe.skipIf(!canRun)("a cluster deployed by following the manual", { timeout
     await admin.run("holdfast semaphore set latest --capacity 7");
     const before = await fence();
     await Promise.all([host(2).powerOff(), host(4).powerOff()]);
-    // The previous test replaced n3 with n4.
+    // The previous test replaced n3 with n4. An earlier one has covered the wait and expired tokens.
     const blocks = blocksOf("backup-and-recovery.md", "## Permanent").map((block) =>
-      block.replace("10.0.0.3", "10.0.0.4").replace("tls/n3", "tls/n4"),
+      block
+        .replace("10.0.0.3", "10.0.0.4")
+        .replace("tls/n3", "tls/n4")
+        .replace("--tokens expire", "--tokens keep --holders-are-gone"),
     );
 
     await follow(blocks, [1, 5, 6]);

@@ -1,9 +1,27 @@
 /** The checks and warnings that `cluster restore` and `install --restore` share. Never writes. */
+import { createHash } from "node:crypto";
 import { createReadStream } from "node:fs";
+import { present } from "../../base/assert.ts";
+import { restoreWaitMsMin } from "../../base/identity.ts";
 import { countSessions, type MachineState } from "../../core/locks/records.ts";
+import { grantedTtlMs } from "../../core/locks/settings.ts";
 import type { BufferedBackup } from "../../server/snapshots/backup-file.ts";
+import type { Seed } from "../../server/storage/data-directory.ts";
 import { CliError, exitCodes, usageError } from "../exit-codes.ts";
+import { age } from "../messages.ts";
 import { unusableFileFailure } from "./unusable-file.ts";
+
+export interface RestoreOptions {
+  readonly despiteClock?: boolean;
+  readonly holdersAreGone?: boolean;
+  readonly tokens?: "keep" | "expire";
+}
+
+export interface Restorable {
+  /** The given backup. */
+  readonly backup: BufferedBackup;
+  readonly seed: Seed & { readonly waitMs: number };
+}
 
 const tokenNamesShownMax = 20;
 /** The first bytes of compressed files, and the programs that read them. */
@@ -15,7 +33,7 @@ const compressions = Object.entries({
 });
 
 /** Reads and verifies a backup from a file, a pipe or `-`. Rejects with CliError if this host must not restore it. */
-export async function readRestorable(path: string, ignoresClock: boolean): Promise<BufferedBackup> {
+export async function readRestorable(path: string, options: RestoreOptions): Promise<Restorable> {
   if (path === "-" && process.stdin.isTTY) throw usageError("pipe a backup to stdin, or pass its file");
   const { BackupError, loadBackup } = await import("../../server/snapshots/backup-file.ts");
   const backup = await loadBackup(partsOf(path), path === "-" ? "stdin" : path).catch((error: Error) => {
@@ -23,8 +41,46 @@ export async function readRestorable(path: string, ignoresClock: boolean): Promi
     const detail = `${error.message}\nPass a complete file written by \`holdfast cluster backup\`.`;
     throw new CliError({ exitCode: exitCodes.cannotCreate, code: "no-backup", detail }, error);
   });
-  checkClock(backup.loaded.state.wallMs, ignoresClock);
-  return backup;
+  const { state } = backup.loaded;
+  checkClock(state.wallMs, options.despiteClock === true);
+  checkTokenChoice(state, options);
+  const { content, sha256 } =
+    options.tokens === "expire" && state.tokens.size > 0 ? await withExpiredTokens(backup) : backup;
+  return {
+    backup,
+    seed: { content, sha256, waitMs: options.holdersAreGone === true ? 0 : leaseWaitMsOf(state) },
+  };
+}
+
+function leaseWaitMsOf(state: MachineState): number {
+  const settings = present(state.settings, "settings of a backup");
+  return Math.max(restoreWaitMsMin, grantedTtlMs(settings, settings.defaultTtlMs) + settings.lockDelayMs);
+}
+
+/** Neither choice is safe to assume: one revives deleted secrets, and the other locks every client out. */
+function checkTokenChoice(state: MachineState, { tokens }: RestoreOptions): void {
+  if (tokens !== undefined || state.tokens.size === 0) return;
+  throw usageError(
+    `the backup has access tokens, which may have been deleted or rotated since: ${formatTokenNames(state)}\n` +
+      "Pass --tokens expire to re-enable them one by one afterward, or --tokens keep if none has changed. Use the same choice for every member.",
+  );
+}
+
+/** Rewrites the backup, so that members that were restored with different choices refuse to bootstrap together. */
+async function withExpiredTokens({ loaded }: BufferedBackup): Promise<Seed> {
+  const [{ chunksOf }, { stateHash }] = await Promise.all([
+    import("../../server/node/snapshot-maker.ts"),
+    import("../../core/locks/snapshot/hash.ts"),
+  ]);
+  const { clusterId, last, configuration } = loaded;
+  // The backup's own time may be in the future of this cluster's clocks.
+  const expired = Array.from(
+    loaded.state.tokens,
+    ([name, token]) => [name, { ...token, expiresWallMs: 0, oldSecret: undefined }] as const,
+  );
+  const state = { ...loaded.state, tokens: new Map(expired) };
+  const content = Buffer.concat([...chunksOf({ clusterId, last, configuration }, state, stateHash(state))]);
+  return { content, sha256: createHash("sha256").update(content).digest("hex") };
 }
 
 async function* partsOf(path: string): AsyncGenerator<Buffer, void> {
@@ -58,20 +114,36 @@ export function tokenNamesOf({ tokens }: MachineState): readonly string[] {
   return [...tokens.values()].map(({ name }) => name).sort();
 }
 
+function formatTokenNames(state: MachineState): string {
+  const names = tokenNamesOf(state);
+  return [...names.slice(0, tokenNamesShownMax), ...(names.length > tokenNamesShownMax ? ["…"] : [])].join(
+    ", ",
+  );
+}
+
 /** Describes what a restore does to clients and to their tokens. */
-export function formatRestoreWarnings(state: MachineState): string {
+export function formatRestoreWarnings({ backup, seed }: Restorable, { tokens }: RestoreOptions): string {
+  const { state } = backup.loaded;
   const lines = [
     `This creates a new cluster: ${countSessions(state)} ${countSessions(state) === 1 ? "session" : "sessions"} will end, and fencing tokens resume far above the old ones.`,
-    "Clients of the old cluster may act on their locks until their leases expire. Stop them, or wait for the longest TTL in use to elapse after the old cluster stopped.",
+    seed.waitMs === 0
+      ? "It grants locks as soon as it starts, because of --holders-are-gone."
+      : `Once all members have started, it waits ${age(seed.waitMs)} for the old cluster's leases to end. Stop any client that took a lease with a longer TTL after the backup.`,
   ];
-  const names = tokenNamesOf(state);
-  if (names.length === 0) return lines.join("\n");
-  const shown = [...names.slice(0, tokenNamesShownMax), ...(names.length > tokenNamesShownMax ? ["…"] : [])];
-  return [
-    ...lines,
-    `Warning: these tokens return to their state in the backup: ${shown.join(", ")}.`,
-    "Secrets that were rotated or deleted since then work again, and newer secrets do not. Before clients connect, repeat those changes:",
-    "  holdfast token set NAME --new-secret --now --to FILE",
-    "  holdfast token delete NAME",
-  ].join("\n");
+  if (state.tokens.size === 0) return lines.join("\n");
+  const advice =
+    tokens === "keep"
+      ? [
+          `Warning: these tokens return to their state in the backup: ${formatTokenNames(state)}.`,
+          "Secrets that were rotated or deleted since then work again, and newer secrets do not. Before clients connect, repeat those changes:",
+          "  holdfast token set NAME --new-secret --now --to FILE",
+          "  holdfast token delete NAME",
+        ]
+      : [
+          `These tokens are restored as expired: ${formatTokenNames(state)}.`,
+          "Re-enable each one that you still trust, with its secret from the backup or with a new one:",
+          "  holdfast token set NAME --expires 0",
+          "  holdfast token set NAME --expires 0 --new-secret --now --to FILE",
+        ];
+  return [...lines, ...advice].join("\n");
 }

@@ -9,7 +9,12 @@ import type { ClusterView, SnapshotView } from "../../api/types.ts";
 import { countSessions } from "../../core/locks/records.ts";
 import { mustSucceed } from "../api-failure.ts";
 import { downloadBackup, snapshotTimeoutMs } from "../backup/download.ts";
-import { formatRestoreWarnings, readRestorable, tokenNamesOf } from "../backup/restorable.ts";
+import {
+  formatRestoreWarnings,
+  type RestoreOptions,
+  readRestorable,
+  tokenNamesOf,
+} from "../backup/restorable.ts";
 import { formatRestoreEffects, previewRestore } from "../backup/restore-effects.ts";
 import { listBackups, nextBackupPath, pruneBackups } from "../backup/retention.ts";
 import { backupTargetOf, storeBackup } from "../backup/target.ts";
@@ -84,16 +89,21 @@ function checkDirectory(path: string, keep: number | undefined): void {
   throw new CliError({ exitCode: exitCodes.cannotCreate, code: isDirectory ? "exists" : "unusable", detail });
 }
 
-export async function restore({ operands, options, output }: Invocation<NodeCommandOptions>): Promise<void> {
+export async function restore({
+  operands,
+  options,
+  output,
+}: Invocation<NodeCommandOptions & RestoreOptions>): Promise<void> {
   const path = pathOf(operands[0], "file");
   const { clusterName, members } = loadNodeConfig(options, output);
-  const { loaded, sha256, content } = await readRestorable(path, options.despiteClock === true);
+  const restorable = await readRestorable(path, options);
+  const { loaded, sha256 } = restorable.backup;
   const { initDataDirectory } = await import("../../server/storage/data-directory.ts");
   const { name, incarnation } = initDataDirectory({
     path: options.data,
     clusterName,
     name: options.id,
-    backup: { content, sha256 },
+    backup: restorable.seed,
   });
   const { clusterId, last, state } = loaded;
   const sessions = countSessions(state);
@@ -102,11 +112,19 @@ export async function restore({ operands, options, output }: Invocation<NodeComm
   const all =
     others.length === 0
       ? ""
-      : `\nRestore the same file for ${others.join(", ")}: all initial members bootstrap the new cluster together.`;
-  const warnings = formatRestoreWarnings(state);
+      : `\nRestore the same file, with the same options, for ${others.join(", ")}: all initial members bootstrap the new cluster together.`;
+  const warnings = formatRestoreWarnings(restorable, options);
   const effects = previewRestore(state, Date.now());
   output.line(
-    { id: name, clusterName, data: options.data, incarnation, backup: from, ...effects },
+    {
+      id: name,
+      clusterName,
+      data: options.data,
+      incarnation,
+      backup: from,
+      waitMs: restorable.seed.waitMs,
+      ...effects,
+    },
     `Restored ${options.data} for ${name} from cluster ${clusterId} at log index ${last.index}.\n` +
       `${[warnings, ...formatRestoreEffects(effects)].join("\n")}${all}\n${formatStartHint(options)}`,
   );

@@ -1,6 +1,6 @@
 /** Declares the commands for cluster administration and access control. */
 import type { CommandTable } from "../declare.ts";
-import { clusterFile, integerRange, type Options, overrides, ownNode } from "../options.ts";
+import { clusterFile, integerRange, type Options, overrides, ownNode, restoring } from "../options.ts";
 
 const limit = integerRange(0, 100_000_000);
 
@@ -218,14 +218,15 @@ export const clusterCommands: CommandTable = {
     details: [
       "Run this for each initial member with the same file, then start them all. The result is a new cluster with a new ID. The old",
       "sessions end, their locks become available once their leases and lock-delays expire, and fencing tokens resume far above",
-      "those in the backup. Never run the old and new clusters at once for the same resources: both could grant the same lock.",
+      "those in the backup. The new cluster waits 125 s before it serves, for the leases that were granted after the backup.",
+      "Never run the old and new clusters at once for the same resources: both could grant the same lock.",
     ],
     operands: { file: "a file written by `cluster backup`, a pipe, or - for stdin" },
     options: {
       ...clusterFile,
       ...ownNode,
       ...overrides,
-      "--despite-clock": "restore even if the backup's timestamp is in the future",
+      ...restoring,
     },
     examples: {
       "holdfast cluster restore monday.backup --config cluster.yaml --id n1 --data /var/lib/holdfast/n1":

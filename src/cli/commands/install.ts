@@ -3,8 +3,9 @@
  * installs, joins, upgrades, rolls back, reconfigures and restores. `../install/step.ts` explains how.
  */
 import { readFileSync } from "node:fs";
+import { restoreWaitMsOf } from "../../base/identity.ts";
 import { readIdentity } from "../../server/storage/identity.ts";
-import { formatRestoreWarnings, readRestorable } from "../backup/restorable.ts";
+import { formatRestoreWarnings, type RestoreOptions, readRestorable } from "../backup/restorable.ts";
 import { formatRestoreEffects, previewRestore } from "../backup/restore-effects.ts";
 import type { Invocation } from "../declare.ts";
 import { exitCodes } from "../exit-codes.ts";
@@ -19,16 +20,16 @@ import { planService, type ServiceOptions } from "../install/service.ts";
 import { perform, rejection, type Step } from "../install/step.ts";
 import { checkHost, isActive, planFile, planUser } from "../install/system.ts";
 import { findTarget, type Target } from "../install/target.ts";
+import { age } from "../messages.ts";
 import type { Output } from "../output.ts";
 import { formatJoinHint } from "./server.ts";
 
-export interface InstallOptions extends ServiceOptions {
+export interface InstallOptions extends ServiceOptions, RestoreOptions {
   readonly config?: string;
   readonly id?: string;
   readonly join?: boolean;
   readonly restore?: string;
   readonly rollback?: boolean;
-  readonly despiteClock?: boolean;
   readonly backups?: string | true;
   readonly dryRun?: boolean;
 }
@@ -55,16 +56,14 @@ export async function install({ options, output }: Invocation<InstallOptions>): 
   );
 }
 
-async function originOf(
-  { join, restore, despiteClock }: InstallOptions,
-  output: Output,
-): Promise<DataOrigin> {
+async function originOf(options: InstallOptions, output: Output): Promise<DataOrigin> {
+  const { join, restore } = options;
   if (restore === undefined) return { kind: join === true ? "join" : "bootstrap" };
-  const { loaded, sha256, content } = await readRestorable(restore, despiteClock === true);
-  const warnings = formatRestoreWarnings(loaded.state);
-  const effects = previewRestore(loaded.state, Date.now());
+  const restorable = await readRestorable(restore, options);
+  const warnings = formatRestoreWarnings(restorable, options);
+  const effects = previewRestore(restorable.backup.loaded.state, Date.now());
   output.note("warning", [warnings, ...formatRestoreEffects(effects)].join("\n"), { ...effects });
-  return { kind: "restore", path: restore, sha256, content };
+  return { kind: "restore", path: restore, ...restorable.seed };
 }
 
 async function plan(
@@ -108,10 +107,16 @@ async function describeNode({
   const { id } = self;
   const health = await probeSettled(self);
   if (health === "ready") return { state: health, text: `${id} is ready.` };
-  const stored = readIdentity(dataPathOf(id))?.state;
+  const identity = readIdentity(dataPathOf(id));
+  const stored = identity?.state;
   if (stored === "joining") return { state: stored, text: `${id} is running. ${formatJoinHint(id)}` };
   const others = config.members.flatMap((member) => (member.id === id ? [] : [member.id]));
   const check = "`holdfast cluster status`";
+  const waitMs = identity === undefined ? 0 : restoreWaitMsOf(identity);
+  if (waitMs > 0) {
+    const text = `${id} is running. The cluster bootstraps ${age(waitMs)} after all members have started. Then check ${check}.`;
+    return { state: "bootstrapping", text };
+  }
   if (stored !== "new" || others.length === 0)
     return { state: "unready", text: `${id} is running, but is not ready yet. Check ${check}.` };
   const text = `${id} is running. The cluster bootstraps once ${others.join(", ")} are installed the same way. Then check ${check}.`;

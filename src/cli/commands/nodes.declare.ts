@@ -3,7 +3,7 @@
  * `config …`.
  */
 import type { CommandTable } from "../declare.ts";
-import { clusterFile, integerRange, nonEmpty, overrides, ownNode, required } from "../options.ts";
+import { clusterFile, integerRange, nonEmpty, overrides, ownNode, required, restoring } from "../options.ts";
 
 export const nodeCommands: CommandTable = {
   dev: {
@@ -60,7 +60,7 @@ export const nodeCommands: CommandTable = {
         "bootstrap a new cluster from this backup (- for stdin), and move existing data aside",
         nonEmpty,
       ],
-      "--despite-clock": "restore even if the backup's timestamp is in the future",
+      ...restoring,
       "--backups [token-file]": [
         "schedule daily backups on this host; a secured cluster needs an access token with the backup role",
         (option) => option.conflicts(["join", "restore"]),

@@ -29,8 +29,6 @@ export interface NodeCommandOptions extends ConfigOptions {
   /** Applies only to `init`. */
   readonly join?: boolean;
   readonly ifNeeded?: boolean;
-  /** Applies only to `cluster restore`. */
-  readonly despiteClock?: boolean;
   /** Applies only to `server`. */
   readonly untilStdinEnds?: boolean;
   readonly pidFile?: string;

@@ -3,7 +3,7 @@ import { existsSync, lstatSync, mkdirSync, renameSync } from "node:fs";
 import { join } from "node:path";
 import { errorMessageOf } from "../../base/error-message.ts";
 import type { Identity } from "../../base/identity.ts";
-import { dataNamesIn, initDataDirectory } from "../../server/storage/data-directory.ts";
+import { dataNamesIn, initDataDirectory, type Seed } from "../../server/storage/data-directory.ts";
 import { replaceFile } from "../../server/storage/files.ts";
 import { identityFileName, readIdentity } from "../../server/storage/identity.ts";
 import { exitCodes } from "../exit-codes.ts";
@@ -16,12 +16,7 @@ import type { Target } from "./target.ts";
 export type DataOrigin =
   | { readonly kind: "bootstrap" }
   | { readonly kind: "join" }
-  | {
-      readonly kind: "restore";
-      readonly path: string;
-      readonly sha256: string;
-      readonly content: Uint8Array;
-    };
+  | ({ readonly kind: "restore"; readonly path: string } & Seed);
 
 export interface Running {
   /** True if this node's unit is active. */

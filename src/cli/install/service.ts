@@ -1,6 +1,7 @@
 /** Starts, restarts or reloads the node's unit, and waits for the result. Never restarts at the quorum's cost. */
 import { existsSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { formatAddress } from "../../base/host-port.ts";
+import { restoreWaitMsOf } from "../../base/identity.ts";
 import { sleep } from "../../clients/typescript/transport/index.ts";
 import { type ProbedState, probe } from "../../server/readiness-probe.ts";
 import { readIdentity } from "../../server/storage/identity.ts";
@@ -84,10 +85,11 @@ export function checkQuorum(self: string, health: ReadonlyMap<string, ProbedStat
   );
 }
 
-/** Returns false if the node may have to wait for an operator: to admit it, or to start other hosts. */
+/** Returns false if the node may have to wait for an operator, to admit it or to start other hosts, or after a restore. */
 function canBecomeReady(self: string, before: ReadonlyMap<string, ProbedState>): boolean {
   if (before.get(self) === "ready") return true;
-  if (readIdentity(dataPathOf(self))?.state === "joining") return false;
+  const identity = readIdentity(dataPathOf(self));
+  if (identity !== undefined && (identity.state === "joining" || restoreWaitMsOf(identity) > 0)) return false;
   return [...before].every(([id, health]) => id === self || health !== "down");
 }
 

@@ -122,6 +122,14 @@ export function dataNamesIn(path: string): readonly string[] {
   return readdirSync(path).filter((name) => !ignored.includes(name) && !/^before-restore-\d+$/.test(name));
 }
 
+/** The backup from which a new cluster starts. */
+export interface Seed {
+  readonly content: Uint8Array;
+  readonly sha256: string;
+  /** See `Identity.restoreWaitMs`. */
+  readonly waitMs?: number | undefined;
+}
+
 /**
  * Durably creates the directory and its parents, generates a new incarnation, and returns the identity. With
  * `joins`, the node waits to be added to a cluster instead of bootstrapping one. With `backup`, that content is
@@ -134,7 +142,7 @@ export function initDataDirectory(options: {
   readonly name: string;
   readonly joins?: boolean;
   readonly isUnattended?: boolean;
-  readonly backup?: { readonly content: Uint8Array; readonly sha256: string };
+  readonly backup?: Seed;
 }): Identity {
   const { clusterName, name, joins = false, isUnattended = false, backup } = options;
   assert(!joins || backup === undefined, "a joining node is not restored from a backup");
@@ -153,7 +161,7 @@ export function initDataDirectory(options: {
     founders: undefined,
     since: undefined,
     ...(isUnattended && !joins && { isUnattended }),
-    ...(backup === undefined ? {} : { seed: backup.sha256 }),
+    ...(backup === undefined ? {} : { seed: backup.sha256, restoreWaitMs: backup.waitMs }),
   };
   try {
     ensureDirectory(path);
@@ -322,7 +330,7 @@ async function bind(
   const bound = isInitialMember
     ? ({ format: 1, state: "founded" } as const)
     : ({ format: 2, state: "joined" } as const);
-  const { seed: _, isUnattended: __, ...kept } = before;
+  const { seed: _, restoreWaitMs: __, isUnattended: ___, ...kept } = before;
   const identity: Identity = { ...kept, ...bound, clusterId, founders, since };
   writeIdentity(path, identity);
   // The backup is no longer needed. A crash may leave the file behind, which is harmless.

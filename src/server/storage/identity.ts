@@ -47,7 +47,7 @@ export function writeIdentity(directory: string, identity: Identity): void {
 }
 
 export function encodeIdentity(identity: Identity): Uint8Array {
-  const { state, clusterId, founders, since, seed, isUnattended } = identity;
+  const { state, clusterId, founders, since, seed, restoreWaitMs, isUnattended } = identity;
   const isBound = state !== "new" && state !== "joining";
   assert(
     [clusterId, founders, since].every((field) => (field !== undefined) === isBound),
@@ -66,7 +66,8 @@ export function encodeIdentity(identity: Identity): Uint8Array {
       founders: founders === undefined ? undefined : sortedRoster(founders),
       since: formatOf(identity) === 1 ? undefined : since,
       seed,
-      // Earlier releases ignore this field.
+      // Earlier releases ignore these two fields.
+      restoreWaitMs,
       isUnattended: isUnattended === true && state === "new" ? true : undefined,
     },
     undefined,
@@ -96,13 +97,15 @@ export function decodeIdentity(bytes: Uint8Array): Identity {
  * tools.
  */
 function checkIdentity(value: Readonly<Record<string, unknown>>, format: 1 | 2): Identity {
-  const { clusterName, name, incarnation, state, clusterId, founders, seed } = value;
+  const { clusterName, name, incarnation, state, clusterId, founders, seed, restoreWaitMs } = value;
   if (typeof clusterName !== "string" || clusterName === "")
     throw new DamageError("clusterName must be a non-empty string");
   if (typeof name !== "string" || name === "") throw new DamageError("name must be a non-empty string");
   if (!isIncarnation(incarnation)) throw new DamageError("incarnation must be 32 hex digits");
   if (!isState(state)) throw new DamageError(`identity state ${String(state)} is unknown`);
   if (seed !== undefined && !isSeed(seed)) throw new DamageError("seed must be 64 hex digits");
+  if (restoreWaitMs !== undefined && !isIndex(restoreWaitMs))
+    throw new DamageError("restoreWaitMs must be a duration");
   if (formatOf({ state, seed }) !== format || (seed !== undefined && state !== "new"))
     throw new DamageError(
       `format ${format} does not match state ${state}${seed === undefined ? "" : " with a seed"}`,
@@ -114,6 +117,7 @@ function checkIdentity(value: Readonly<Record<string, unknown>>, format: 1 | 2):
     incarnation,
     state,
     ...(seed === undefined ? {} : { seed }),
+    ...(restoreWaitMs === undefined ? {} : { restoreWaitMs }),
     ...(value["isUnattended"] === true && { isUnattended: true }),
   } as const;
   if (state === "new" || state === "joining")

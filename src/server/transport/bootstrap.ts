@@ -4,7 +4,7 @@
  * once the node has entered its cluster.
  */
 
-import { type Identity, memberName } from "../../base/identity.ts";
+import { type Identity, memberName, restoreWaitMsOf } from "../../base/identity.ts";
 import type { LogLevel } from "../../base/logger.ts";
 import { type ClusterEnrollment, decideBootstrap, decideJoining } from "./bootstrap-decision.ts";
 import type { TransportMembers, TransportRejection } from "./contract.ts";
@@ -91,21 +91,21 @@ export class Bootstrap {
   }
 
   /**
-   * Returns true while clients may still hold leases from a previous cluster that lost all its disks. Waiting
-   * for one lease period is enough: the new processes now occupy the old cluster's addresses, so no old
-   * process is left to renew those leases.
+   * Returns true while clients may still hold leases that this cluster does not know: from a cluster that lost all its
+   * disks, or granted after the backup. The old cluster has stopped by now, so nothing renews those leases.
    */
   #mustAwaitOldLeases({ clusterId }: ClusterEnrollment): boolean {
-    if (this.#identity.isUnattended !== true) return false;
+    const { isUnattended = false } = this.#identity;
+    const waitMs = isUnattended ? this.#leaseMs : restoreWaitMsOf(this.#identity);
     const nowMs = performance.now();
     if (this.#readyToBootstrap?.clusterId !== clusterId)
       this.#readyToBootstrap = { clusterId, sinceMs: nowMs };
-    const remainingMs = this.#readyToBootstrap.sinceMs + this.#leaseMs - nowMs;
+    const remainingMs = this.#readyToBootstrap.sinceMs + waitMs - nowMs;
     if (remainingMs <= 0) return false;
-    const seconds = Math.ceil(this.#leaseMs / 1000);
-    const text =
-      `waiting ${seconds} s before the first start: all data directories are new, and if a cluster ran here before, ` +
-      "its clients may consider their locks valid for that long";
+    const why = isUnattended
+      ? "all data directories are new, and if a cluster ran here before, its clients"
+      : "this cluster was restored from a backup, and clients of the old cluster";
+    const text = `waiting ${Math.ceil(waitMs / 1000)} s before the first start: ${why} may consider their locks valid for that long`;
     this.#host.notice("info", "lease", text);
     return true;
   }

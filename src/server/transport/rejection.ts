@@ -57,7 +57,7 @@ export function wrongClusterMessage(self: Identity, hello: Hello): string {
 export function bootstrapMismatchMessage(self: Identity, hello: Hello): string {
   return (
     `${self.name} and ${hello.name} are both new, but their cluster files differ in the initial members or peer ` +
-    `addresses, or they were not restored from the same backup. Use the same cluster file on both, ` +
+    `addresses, or they were not restored from the same backup with the same --tokens. Use the same cluster file on both, ` +
     `create both data directories the same way (holdfast init or holdfast cluster restore), then run: ${serverCommand(hello.name)}`
   );
 }

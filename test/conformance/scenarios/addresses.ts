@@ -117,7 +117,15 @@ export const addresses: readonly Scenario[] = [
 
       await node.kill();
       rmSync(node.dataPath, { recursive: true });
-      const target = ["--config", cluster.configPath, "--id", "n1", "--data", node.dataPath];
+      const target = [
+        "--config",
+        cluster.configPath,
+        "--id",
+        "n1",
+        "--data",
+        node.dataPath,
+        "--holders-are-gone",
+      ];
       expect(await holdfast(["cluster", "restore", backup, ...target], [])).toMatchObject({ code: 0 });
       node.start();
 

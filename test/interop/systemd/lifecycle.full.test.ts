@@ -181,8 +181,9 @@ describe.skipIf(!canBoot || !hasCommit(previous))("a cluster under systemd", () 
       code: 73,
     });
     expect(await files()).toBe(before);
-    await follow([restore], [1, 2]);
-    await on(3, "gzip saved.backup; gzip -dc saved.backup.gz | holdfast install --restore -");
+    const options = "--tokens keep --holders-are-gone";
+    await follow([restore.replace("--tokens expire", options)], [1, 2]);
+    await on(3, `gzip saved.backup; gzip -dc saved.backup.gz | holdfast install --restore - ${options}`);
 
     await awaitReady();
     await on(3, "test -e /var/lib/holdfast/n3/before-restore-1/identity.json");

@@ -405,19 +405,22 @@ describe("a leader is not reported as lost", () => {
 });
 
 describe("bootstrap over TCP", () => {
-  it("waits for one lease period if an earlier cluster may have existed", async () => {
+  it.each([
+    ["may have existed", { isUnattended: true }, 300],
+    ["was backed up", { format: 2, seed: "0".repeat(64), restoreWaitMs: 300 }, 0],
+  ] as const)("waits for the leases of an earlier cluster that %s", async (_, origin, leaseMs) => {
     const members = await freeAddresses(names);
-    const more = { leaseMs: 300, timing: { tickMs: 20 } };
+    const more = { leaseMs, timing: { tickMs: 20 } };
     const begunMs = performance.now();
     const [n1, n2] = await Promise.all(
-      names.map((name) => startMember({ ...newIdentity(name), isUnattended: true }, members, more)),
+      names.map((name) => startMember({ ...newIdentity(name), ...origin }, members, more)),
     );
 
     const founded = await Promise.all([n1, n2].map((node) => node?.transport.foundation()));
 
     expect(performance.now() - begunMs).toBeGreaterThan(300);
     expect(founded[0]).toEqual(founded[1]);
-    expect(n1?.notices.join()).toContain("its clients may consider their locks valid");
+    expect(n1?.notices.join()).toContain("may consider their locks valid");
   });
 
   it("binds all members to the same cluster, and delivers messages only afterward", async () => {
