@@ -2,6 +2,8 @@
 import { spawn } from "node:child_process";
 import { randomUUID } from "node:crypto";
 import { once } from "node:events";
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest";
 import { calls, flags, ZooKeeperClient } from "../bridges/zookeeper/client.ts";
 import { type BlockableOutput, createBlockableOutput, type OutputKind } from "../support/blocked-output.ts";
@@ -174,8 +176,10 @@ describe.runIf(isLinux)("behind a blocked", () => {
     it("the OpenTofu bridge keeps locking, and drops and counts the lines beyond its buffer", async () => {
       const [port] = await freePorts(1);
       const { log, address } = await startBridge(kind, "opentofu", ".", "--port", String(port));
+      const password = readFileSync(join(cluster.directory, "password"), "utf8").trim();
+      const headers = { authorization: `Basic ${btoa(`holdfast:${password}`)}` };
       const lock = async (name: string, body: string) =>
-        (await fetch(`http://${address}/${name}`, { method: "LOCK", body })).status;
+        (await fetch(`http://${address}/${name}`, { method: "LOCK", headers, body })).status;
 
       for (let i = 0; i < 20; i++) expect(await lock(`a?${"x".repeat(10_000)}`, "")).toBe(400);
 

@@ -117,6 +117,8 @@ test("the docs contain exactly the expected recipe files", () => {
     "store.mjs",
     "sync.sh",
     "thaw.sh",
+    "tofu-login.sh",
+    "tofu-restore.sh",
     "tofu.sh",
     "where.sh",
     "work.sh",

@@ -4,7 +4,7 @@
  */
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { hostname, userInfo } from "node:os";
-import { basename, join } from "node:path";
+import { basename, dirname, join } from "node:path";
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from "vitest";
 import { type CliResult, endAll, type RunningProcess, run, startFile } from "../cli/process.ts";
 import { recipeFiles } from "../e2e/recipe-files.ts";
@@ -58,12 +58,23 @@ for (const name of ["tofu", "terraform"] as const) {
   const program = find(name);
 
   describe.skipIf(program === undefined)(name, () => {
+    const shell = (user: string, script: string, ...args: readonly string[]): RunningProcess =>
+      startFile("sh", ["-c", script, "sh", ...args], {
+        cwd: join(folder, user),
+        environment: {
+          PATH: `${dirname(program as string)}:${process.env["PATH"]}`,
+          CHECKPOINT_DISABLE: "1",
+          TF_CLI_CONFIG_FILE: "/dev/null",
+        },
+      });
+    const recipe = (file: string): string =>
+      (recipeFiles().get(file) ?? "")
+        .replace("/var/lib", folder)
+        .replace("shop%2Fprod", state)
+        .replace(/^tofu /m, `${name} `);
     /** Runs the tool in the given user's own working directory. */
     const start = (user: string, ...args: readonly string[]): RunningProcess =>
-      startFile(program as string, [...args, "-no-color"], {
-        cwd: join(folder, user),
-        environment: { CHECKPOINT_DISABLE: "1", TF_CLI_CONFIG_FILE: "/dev/null" },
-      });
+      shell(user, `${recipe("tofu-login.sh")}\nexec ${name} "$@" -no-color`, ...args);
     const apply = (user: string, ...args: readonly string[]): RunningProcess =>
       start(user, "apply", "-auto-approve", ...args);
     const began = (): Promise<void> => until(() => existsSync(join(folder, "began")));
@@ -100,6 +111,28 @@ for (const name of ["tofu", "terraform"] as const) {
       expect(await first.ended).toMatchObject({ code: 0 });
       expect(await waiting.ended).toMatchObject({ code: 0 });
       expect(bridge.stderr()).not.toMatch(/^(POST|UNLOCK)/m);
+    });
+
+    it("needs the password, and restores the previous state with the guide's command", async () => {
+      const resourceId = (): string =>
+        JSON.parse(readFileSync(stateFile(), "utf8")).resources[0].instances[0].attributes.id;
+      go();
+      expect(await apply("ann").ended).toMatchObject({ code: 0 });
+      const created = resourceId();
+      expect(
+        await shell("ann", `${recipe("tofu-login.sh")}\n${name} state rm terraform_data.slow`).ended,
+      ).toMatchObject({ code: 0 });
+
+      const anonymous = await shell("bob", `${name} state pull`).ended;
+      const restored = await shell("ann", `${recipe("tofu-login.sh")}\n${recipe("tofu-restore.sh")}`).ended;
+
+      expect(anonymous).toMatchObject({
+        code: 1,
+        stdout: "",
+        stderr: expect.stringContaining("requires auth"),
+      });
+      expect(restored).toMatchObject({ code: 0 });
+      expect(resourceId()).toBe(created);
     });
 
     it("leaves the lock held when killed, until an operator force-unlocks it", async () => {
@@ -142,7 +175,7 @@ for (const name of ["tofu", "terraform"] as const) {
       };
       const flags = Object.entries(settings).map(([key, value]) => `-backend-config=${key}=${value}`);
       expect(await start("ann", "init", "-reconfigure", ...flags).ended).toMatchObject({ code: 0 });
-      await run(["acquire", `tofu/${state}`, "--as", "freeze"], { environment: access() });
+      await run(["acquire", `tofu/${state}`, "--as", "freeze", "--ttl", "10m"], { environment: access() });
       go();
 
       const waiting = apply("ann", "-lock-timeout=10m");

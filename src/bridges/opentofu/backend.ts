@@ -108,10 +108,11 @@ export class Backend {
         throw lost;
       }
     }
-    await this.#load(name, lock.note);
+    const previous = await this.#load(name, lock.note);
     await this.#options.folder.stage(name, state);
     await lock.write(digestOf(state));
-    await this.#options.folder.commit(name);
+    // A retried write must not replace the previous state with a copy of the current one.
+    await this.#options.folder.commit(name, previous?.equals(state) === true ? undefined : previous);
   }
 
   async #unlock(run: Holdfast, as: string, name: string): Promise<void> {
@@ -135,7 +136,7 @@ export class Backend {
     if (isCurrent) return state;
     const staged = await folder.readStaged(name);
     if (staged !== undefined && digestOf(staged) === note) {
-      await folder.commit(name);
+      await folder.commit(name, state);
       return staged;
     }
     const problem = state === undefined ? "is missing" : "is not the version that was last written";

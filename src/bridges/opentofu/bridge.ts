@@ -1,6 +1,6 @@
 /**
- * The HTTP server of the OpenTofu bridge. It has no TLS or authentication, so it must listen only on loopback, and
- * it rejects requests from web pages.
+ * The HTTP server of the OpenTofu bridge. It has no TLS, so it must listen only on loopback. It rejects requests
+ * from web pages, and those without the password, before it reads their body.
  */
 import { createServer, type IncomingMessage } from "node:http";
 import { buffer } from "node:stream/consumers";
@@ -12,11 +12,13 @@ import { createLimitedLog } from "../common/limited-log.ts";
 import { type Bridge, createReadinessCheck, type Metric } from "../common/monitor.ts";
 import { Backend, type BackendResponse } from "./backend.ts";
 import { BackendError, lockNameOf, parseOperation } from "./operation.ts";
+import type { Password } from "./password.ts";
 import { StateFolder } from "./state-folder.ts";
 
 export interface OpenTofuBridgeOptions {
   /** Holds the states. */
   readonly directory: string;
+  readonly password: Password;
   readonly requests: Requests;
   /** How long a request to the cluster is retried. */
   readonly timeoutMs: number;
@@ -28,13 +30,14 @@ const bodyBytesMax = 100_000_000;
 const inFlightBytesMax = 4 * bodyBytesMax;
 const connectionsMax = 256;
 
-export function createOpenTofuBridge({ directory, log: logLine, ...cluster }: OpenTofuBridgeOptions): Bridge {
+export function createOpenTofuBridge(options: OpenTofuBridgeOptions): Bridge {
+  const { directory, password, log: logLine, ...cluster } = options;
   const log = createLimitedLog(logLine);
   const counts = { requests: 0, rejections: 0, failures: 0 };
   const backend = new Backend({ folder: new StateFolder(directory), ...cluster });
   let inFlightBytes = 0;
   const handle = async (request: IncomingMessage): Promise<BackendResponse> => {
-    const bytes = checkHeaders(request);
+    const bytes = checkHeaders(request, password);
     if (inFlightBytes + bytes > inFlightBytesMax)
       throw new BackendError(503, "Too many uploads are in flight.");
     inFlightBytes += bytes;
@@ -54,6 +57,7 @@ export function createOpenTofuBridge({ directory, log: logLine, ...cluster }: Op
       log(`${request.method} ${request.url}: ${failed} ${message}`);
       return { status: failed, body: JSON.stringify({ ...holder, Info: message }) };
     });
+    if (status === 401) response.setHeader("www-authenticate", 'Basic realm="holdfast"');
     response.writeHead(status).end(body);
   });
   server.maxConnections = connectionsMax;
@@ -74,11 +78,13 @@ export function createOpenTofuBridge({ directory, log: logLine, ...cluster }: Op
 }
 
 /** Returns the length of the body. */
-function checkHeaders({ headers }: IncomingMessage): number {
+function checkHeaders({ headers }: IncomingMessage, password: Password): number {
   // A web page can send requests to loopback, and can point its own host name there.
   if (!/^(127\.0\.0\.1|localhost)(:\d+)?$/.test(headers.host ?? ""))
     throw new BackendError(421, "The Host header must be 127.0.0.1 or localhost.");
   if (headers.origin !== undefined) throw new BackendError(403, "Requests from web pages are not allowed.");
+  if (!password.accepts(headers.authorization))
+    throw new BackendError(401, `The password is missing or wrong. Run: ${password.exportCommand}`);
   if (headers["transfer-encoding"] !== undefined) throw new BackendError(411, "Content-Length is required.");
   const bytes = Number(headers["content-length"] ?? 0);
   if (bytes > bodyBytesMax) throw new BackendError(413, `A state must be at most ${bodyBytesMax} bytes.`);

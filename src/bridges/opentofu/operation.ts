@@ -36,7 +36,7 @@ export class BackendError extends Error {
   }
 }
 
-/** Leaves room for the suffix of the temporary file within the usual limit of 255 bytes. */
+/** Leaves room for the suffixes of a state's other files within the usual limit of 255 bytes. */
 const fileNameBytesMax = 251;
 
 export function lockNameOf(name: string): string {

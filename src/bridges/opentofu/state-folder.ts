@@ -1,11 +1,13 @@
 /**
  * Stores each state as one file. A write has two steps, `stage` and `commit`, and the cluster records the new
  * digest between them. After a crash, that digest decides whether the staged file is the current state.
+ * The state that a write replaces is kept in a second file.
  */
 import { createHash } from "node:crypto";
 import { open, readFile, rename, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 
+/** The other files in the folder have other suffixes, so that no request can name them. */
 export function fileNameOf(name: string): string {
   return `${encodeURIComponent(name)}.tfstate`;
 }
@@ -41,8 +43,15 @@ export class StateFolder {
     await this.#sync();
   }
 
-  async commit(name: string): Promise<void> {
-    await rename(`${this.pathOf(name)}.new`, this.pathOf(name));
+  /** Replaces the state with the staged one. A `previous` state is first made durable as its only copy. */
+  async commit(name: string, previous: Buffer | undefined): Promise<void> {
+    const path = this.pathOf(name);
+    if (previous !== undefined) {
+      await writeFile(`${path}.tmp`, previous, { mode: 0o600, flush: true });
+      await rename(`${path}.tmp`, `${path}.old`);
+      await this.#sync();
+    }
+    await rename(`${path}.new`, path);
     await this.#sync();
   }
 

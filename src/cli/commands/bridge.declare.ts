@@ -15,7 +15,10 @@ export const bridgeCommands: CommandTable = {
   },
   "bridge opentofu <dir>": {
     summary: "run an HTTP state backend for OpenTofu and Terraform",
-    details: "Stores each state in a file. Only the holder of the state lock can write to it.",
+    details: [
+      "Stores each state in a file, and keeps its previous version. Only the holder of the state lock can write to it. Clients set",
+      "TF_HTTP_USERNAME to holdfast, and TF_HTTP_PASSWORD to the contents of the file `password`, which the bridge creates in the directory.",
+    ],
     operands: { dir: "existing directory for the state files" },
     options: {
       "--port <port>": ["port on 127.0.0.1", integerRange(1, 65535), (option) => option.default(6811)],

@@ -6,6 +6,7 @@ import { resolve } from "node:path";
 import { errorMessageOf } from "../../base/error-message.ts";
 import { formatAddress, type HostPort } from "../../base/host-port.ts";
 import type { Bridge } from "../../bridges/common/monitor.ts";
+import type { Password } from "../../bridges/opentofu/password.ts";
 import type { ZooKeeperLimits } from "../../bridges/zookeeper/bridge.ts";
 import type { Online } from "../declare.ts";
 import { CliError, exitCodes, usageError } from "../exit-codes.ts";
@@ -60,15 +61,16 @@ export async function opentofu({
     throw new CliError({ exitCode: exitCodes.cannotCreate, code: "no-directory", detail });
   }
   const { plain: requests, timeoutMs } = connect(options, undefined, { isLongLived: true });
+  const password = await passwordOf(directory);
   const { createOpenTofuBridge } = await import("../../bridges/opentofu/bridge.ts");
   const { signal } = watchForStop();
   const log = createServiceLog(output, "bridge");
-  const bridge = createOpenTofuBridge({ directory, requests, timeoutMs, log });
+  const bridge = createOpenTofuBridge({ directory, password, requests, timeoutMs, log });
   const bound = await listen(bridge.server, { host: "127.0.0.1", port: options.port });
   const stopMonitor = await maybeStartMonitor(bridge, monitor, output);
   output.line(
-    { event: "listening", address: bound },
-    `serving state files from ${directory} at http://${bound}`,
+    { event: "listening", address: bound, passwordFile: password.path },
+    `serving state files from ${directory} at http://${bound}\nbefore you run tofu or terraform: ${password.exportCommand}`,
   );
   return withQueuedStderr(async () => {
     const exitCode = await untilStopped(signal).finally(stopMonitor);
@@ -76,6 +78,16 @@ export async function opentofu({
     await once(bridge.server.close(), "close");
     return exitCode;
   });
+}
+
+async function passwordOf(directory: string): Promise<Password> {
+  const { loadPassword } = await import("../../bridges/opentofu/password.ts");
+  try {
+    return loadPassword(directory);
+  } catch (error) {
+    const detail = `Cannot use the bridge's password file: ${errorMessageOf(error)}`;
+    throw new CliError({ exitCode: exitCodes.cannotCreate, code: "password-file", detail }, error);
+  }
 }
 
 function parseMonitorAddress({ monitor }: MonitorOption): HostPort | undefined {

@@ -1,5 +1,16 @@
 /** Sends the requests of the `http` backend to the bridge. test/interop/opentofu.test.ts uses the real tools. */
-import { mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { once } from "node:events";
+import {
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from "node:fs";
+import { request } from "node:http";
 import { join } from "node:path";
 import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished } from "vitest";
 import { endAll, run, start } from "../../cli/process.ts";
@@ -13,6 +24,7 @@ let cluster: Cluster;
 let port: number;
 let name: string;
 let file: string;
+let password: string;
 let tests = 0;
 
 const environment = () => ({ HOLDFAST_ENDPOINTS: cluster.urls.join() });
@@ -24,6 +36,7 @@ beforeAll(async () => {
   [port = 0] = await freePorts(1);
   const args = ["bridge", "opentofu", join(cluster.directory, "states"), "--port", String(port)];
   await start(args, { environment: environment() }).waitForOutput("stdout", /serving/);
+  password = readFileSync(join(cluster.directory, "states", "password"), "utf8").trim();
 });
 
 afterAll(async () => {
@@ -36,10 +49,12 @@ beforeEach(() => {
   file = join(cluster.directory, "states", `shop%2F${tests}.tfstate`);
 });
 
+const basic = (secret: string) => ({ authorization: `Basic ${btoa(`holdfast:${secret}`)}` });
+
 async function send(method: string, suffix = "", body?: string, headers = {}) {
   const response = await fetch(`http://127.0.0.1:${port}/${name}${suffix}`, {
     method,
-    headers,
+    headers: { ...basic(password), ...headers },
     body: body ?? null,
   });
   return { status: response.status, text: await response.text() };
@@ -73,6 +88,92 @@ describe("the OpenTofu bridge", () => {
     const metrics = await (await fetch(`${url}/metrics`)).text();
     for (const line of ["requests_total 1", "rejections_total 1", "failures_total 0"])
       expect(metrics).toContain(`\nholdfast_bridge_${line}\n`);
+  });
+
+  it("rejects every operation without the password", async () => {
+    await lock("a");
+    await write("a", "secret");
+
+    for (const headers of [{ authorization: "" }, basic(""), basic(password.slice(1)), basic(`${password}0`)])
+      expect([
+        await send("GET", "", undefined, headers),
+        await send("POST", `?ID=a-${tests}`, "{}", headers),
+        await send("UNLOCK", "", info("a"), headers),
+        await send("LOCK", "/other", info("b"), headers),
+      ]).toMatchObject(Array(4).fill({ status: 401 }));
+
+    expect([await send("GET"), await lock("b")]).toMatchObject([{ text: "secret" }, { status: 409 }]);
+  });
+
+  it("responds to a missing password with the remedy, without waiting for the body", async () => {
+    const upload = request({ host: "127.0.0.1", port, method: "POST", headers: { "content-length": 1000 } });
+    onTestFinished(() => void upload.destroy());
+    upload.flushHeaders();
+
+    const [response] = await once(upload, "response");
+
+    expect(response).toMatchObject({
+      statusCode: 401,
+      headers: { "www-authenticate": 'Basic realm="holdfast"' },
+    });
+    const { Info } = JSON.parse((await response.toArray()).join(""));
+    expect(Info.replace(cluster.directory, "")).toMatchInlineSnapshot(
+      `"The password is missing or wrong. Run: export TF_HTTP_USERNAME=holdfast TF_HTTP_PASSWORD="$(cat /states/password)""`,
+    );
+  });
+
+  it("shares one private password with bridges that start with it, and does not print it", async () => {
+    const directory = mkdtempSync(join(cluster.directory, "shared-"));
+    const ports = await freePorts(2);
+    const bridges = ports.map((own) =>
+      start(["bridge", "opentofu", directory, "--port", String(own)], { environment: environment() }),
+    );
+    const outputs = await Promise.all(
+      bridges.map((one) => one.waitForOutput("stdout", /TF_HTTP_PASSWORD.*\n/)),
+    );
+    const shared = readFileSync(join(directory, "password"), "utf8").trim();
+
+    for (const own of ports)
+      expect((await fetch(`http://127.0.0.1:${own}/${name}`, { headers: basic(shared) })).status).toBe(404);
+    expect(shared).not.toBe(password);
+    expect(outputs.join()).not.toContain(shared);
+    expect(readdirSync(directory)).toEqual(["password"]);
+    expect(statSync(join(directory, "password")).mode & 0o777).toBe(0o600);
+  });
+
+  it.each([
+    ["empty", "\n", 0o600],
+    ["readable by others", "secret", 0o644],
+  ])("does not start if the password file is %s", async (_, contents, mode) => {
+    const directory = mkdtempSync(join(cluster.directory, "unsafe-"));
+    writeFileSync(join(directory, "password"), contents, { mode });
+
+    const { code, stderr } = await holdfast("bridge", "opentofu", directory, "-o", "json");
+
+    expect([code, JSON.parse(stderr).code]).toEqual([73, "password-file"]);
+  });
+
+  it("keeps one private copy of the previous state, through a retried write and a DELETE", async () => {
+    for (const state of ["one", "two", "three", "three"]) await apply(state, state);
+
+    expect((await send("DELETE")).status).toBe(400);
+
+    const files = readdirSync(join(file, "..")).filter((one) => one.startsWith(`shop%2F${tests}.`));
+    expect(files).toHaveLength(2);
+    expect(
+      [file, `${file}.old`].map((path) => [readFileSync(path, "utf8"), statSync(path).mode & 0o777]),
+    ).toEqual([
+      ["three", 0o600],
+      ["two", 0o600],
+    ]);
+  });
+
+  it("serves neither the password nor a previous state under any name", async () => {
+    await apply("a", "one");
+    await apply("b", "two");
+
+    for (name of ["password", "password%00", `shop/${tests}.tfstate.old`, `shop%2F${tests}.tfstate.old`])
+      expect([400, 404]).toContain((await send("GET")).status);
   });
 
   it("reports no state until the first write, even after a run that wrote nothing", async () => {
@@ -116,6 +217,7 @@ describe("the OpenTofu bridge", () => {
     renameSync(file, `${file}.new`);
     writeFileSync(file, "one");
     expect((await send("GET")).text).toBe("two");
+    expect(readFileSync(`${file}.old`, "utf8")).toBe("one");
 
     writeFileSync(`${file}.new`, "three");
     expect((await send("GET")).text).toBe("two");
