@@ -10,6 +10,18 @@ import { version } from "./version.ts";
 
 /** Runs the CLI. `argv` excludes the program name. Never rejects. */
 export async function main(argv: readonly string[]): Promise<number> {
+  const code = await execute(argv);
+  if (code === exitCodes.ok || !isAgentHook(argv)) return code;
+  return (await import("./commands/mcp-hook.ts")).failedHookExitCode(code);
+}
+
+/** Reads the arguments directly, because they may have failed to parse. */
+function isAgentHook(argv: readonly string[]): boolean {
+  const at = argv.indexOf("--hook");
+  return argv[0] === "mcp" && at !== -1 && argv[at + 1] !== "pre-commit";
+}
+
+async function execute(argv: readonly string[]): Promise<number> {
   cleanVariables();
   const format = outputFormatOf(argv, process.env);
   const output = createOutput(format);

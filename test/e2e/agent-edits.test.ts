@@ -3,7 +3,10 @@
  * agent. The hook events follow each agent's documented format.
  */
 import { execFileSync } from "node:child_process";
-import { chmodSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
+import { once } from "node:events";
+import { chmodSync, mkdirSync, mkdtempSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it, onTestFinished } from "vitest";
 import type { LockView } from "../../src/api/types.ts";
@@ -414,13 +417,13 @@ describe("the pre-commit hook", () => {
     expect(stderr).toMatch(/could not check the locks on the staged files: No permission\.[^]*--no-verify/);
   });
 
-  it("allows the commit with a warning if the cluster is unreachable", async () => {
+  it("blocks the commit if the cluster is unreachable", async () => {
     writeFileSync(join(clone, "gone.txt"), "2\n");
 
     const { code, stderr } = await commit(clone, { endpoints: ["http://127.0.0.1:1"] });
 
-    expect(code).toBe(0);
-    expect(stderr).toMatch(/^holdfast: committing without checking for locked files: no node is responding/m);
+    expect(code).toBe(1);
+    expect(stderr).toContain("--no-verify");
   });
 });
 
@@ -479,17 +482,63 @@ describe("the edit hook, when rejecting edits", () => {
   });
 });
 
-describe("with the cluster unreachable", () => {
-  it("the hook allows an edit and warns the user", async () => {
-    const { code, stdout, stderr } = await edit("ann", shop, join(shop, "a.ts"), {
-      endpoints: ["http://127.0.0.1:1"],
-    });
+describe("the edit hook, when it cannot check an edit", () => {
+  const blocked = { code: 2, stdout: "" };
 
-    expect(code).toBe(0);
-    const { systemMessage } = JSON.parse(stdout) as { readonly systemMessage: string };
-    expect(systemMessage).toMatch(/^holdfast: editing "\/.+\/a\.ts" without a lock: no node is responding/);
-    expect(stderr).toContain(systemMessage);
+  it("blocks it if the cluster is unreachable", async () => {
+    expect(await edit("ann", shop, "a.ts", { endpoints: ["http://127.0.0.1:1"] })).toMatchObject(blocked);
   });
+
+  it.each(["--tll=1m", "--ttl=soon", "--max-hold=1m"])(
+    "blocks it for %s, but lets the agent stop",
+    async (flag) => {
+      const stop = { session_id: "ann", hook_event_name: "Stop" };
+
+      expect(
+        await Promise.all([
+          edit("ann", shop, "a.ts", { words: [flag] }),
+          runHook(shop, stop, { words: [flag] }),
+        ]),
+      ).toMatchObject([blocked, { code: 64 }]);
+    },
+  );
+
+  it("blocks it if the event is truncated, or names no session or no file", async () => {
+    const event = editOf("ann", shop, "a.ts");
+    const events = [
+      JSON.stringify(event).slice(0, -1),
+      { ...event, session_id: "" },
+      { ...event, tool_input: {} },
+    ];
+
+    expect(await Promise.all(events.map((one) => runHook(shop, one)))).toMatchObject(
+      events.map(() => blocked),
+    );
+  });
+
+  it.each(["the cluster", "git", "stdin"])(
+    "blocks it before the agent's timeout if %s hangs",
+    async (what) => {
+      const silent = createServer(() => {});
+      await once(silent.listen(0, "127.0.0.1"), "listening");
+      onTestFinished(() => silent.close().closeAllConnections());
+      const programs = mkdtempSync(join(directory.path, "bin-"));
+      if (what === "git")
+        writeFileSync(join(programs, "git"), "#!/bin/sh\nexec sleep 3600\n", { mode: 0o755 });
+      // The process appears to have used up most of its time.
+      writeFileSync(join(programs, "late.cjs"), "process.uptime = () => 19.7;");
+      const environment = {
+        HOLDFAST_ENDPOINTS: `http://127.0.0.1:${(silent.address() as AddressInfo).port}`,
+        NODE_OPTIONS: `--require "${join(programs, "late.cjs")}"`,
+        PATH: `${programs}:${process.env["PATH"]}`,
+      };
+
+      const running = start(["mcp", "--hook", "--timeout", "1h"], { cwd: shop, environment });
+      running.child.stdin?.write(what === "stdin" ? "{" : JSON.stringify(editOf("ann", shop, "a.ts")));
+
+      expect(await running.ended).toMatchObject(blocked);
+    },
+  );
 });
 
 it("the edit hook responds without waiting for stdin to close", async () => {
@@ -560,7 +609,7 @@ describe("an agent's edit locks", () => {
 });
 
 describe("the edit hook with a three-node cluster", () => {
-  it("keeps its locks when the leader is killed, and allows edits once quorum is lost", async () => {
+  it("keeps its locks when the leader is killed, and blocks edits once quorum is lost", async () => {
     const three = await Cluster.start({ inProcess: true });
     const options = { endpoints: three.urls };
     const leader = await three.leaderToKill();
@@ -568,17 +617,14 @@ describe("the edit hook with a three-node cluster", () => {
 
     await leader.kill();
 
-    const next = await edit("ben", clone, join(clone, "src/a.ts"), options);
-    // An election may take longer than the hook's timeout.
-    if (next.code === 0) expect(next.stdout).toContain("without a lock");
+    expect(await edit("ben", clone, join(clone, "src/a.ts"), options)).toMatchObject({ code: 2 });
     await three.leader();
     expect(await edit("ben", clone, join(clone, "src/a.ts"), options)).toMatchObject({ code: 2 });
     expect(await edit("ann", shop, join(shop, "src/a.ts"), options)).toMatchObject(allowed);
 
     await three.node("n2").stop();
-    const { code, stdout } = await edit("ben", clone, join(clone, "src/a.ts"), options);
-    expect(code).toBe(0);
-    expect(stdout).toContain("without a lock");
+    const brief = { ...options, words: ["--timeout", "1s"] };
+    expect(await edit("ben", clone, join(clone, "src/a.ts"), brief)).toMatchObject({ code: 2, stdout: "" });
     await three.destroy();
   });
 });

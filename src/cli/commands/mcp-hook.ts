@@ -1,8 +1,8 @@
 /**
  * `holdfast mcp --hook`: run by a coding agent's client before each tool call. Before an edit, the hook locks
  * the file. If another client holds the lock, the hook blocks the edit. `--hook pre-commit` is a git hook
- * that blocks commits of files locked by others. Both hooks fail open only if the cluster is unreachable. Any
- * other failure blocks the edit or commit.
+ * that blocks commits of files locked by others. Both hooks fail closed: any failure, including an outage,
+ * blocks the edit or commit.
  */
 import { existsSync } from "node:fs";
 import { resolve, sep } from "node:path";
@@ -27,14 +27,18 @@ import { NameError } from "../mcp/path-input.ts";
 import { plain, quoted } from "../mcp/quoting.ts";
 import { checkoutOf, cloneName } from "../mcp/repository.ts";
 import { type McpCommandOptions, resolverOf } from "../mcp-options.ts";
-import { jsonOf } from "../output.ts";
 
 type HookInvocation = Online<McpCommandOptions>;
 
 /** On this exit code, every supported agent client blocks the tool call and passes stderr to the agent. */
 const blockExitCode = 2;
-/** Maximum time that an unresponsive cluster may delay an edit. Most elections finish within this time. */
-const editMsMax = 1_800;
+/** How long a request is retried. It outlasts an election, which should not block an edit. */
+const editMsMax = 5_000;
+/**
+ * The hook's limit, from the start of its process and whatever `--timeout` is. An agent client kills a hook after
+ * 30 s or more, and then runs the tool unchecked.
+ */
+const hookMsMax = 20_000;
 /** Claude Code kills a session-end hook after 1.5 s. */
 const endMsMax = 1_000;
 const defaultTtlMs = 600_000;
@@ -45,12 +49,14 @@ export async function hook(invocation: HookInvocation): Promise<number> {
       "--max-hold cannot be combined with --hook: hook locks are released when the agent finishes",
     );
   if (invocation.options.hook === "pre-commit") return commit(invocation);
-  const event = await readEvent();
+  const event = await readEventOnce();
   if (event === undefined)
     throw usageError("expected an agent hook event on stdin: see docs/guides/coding-agents.md for the setup");
   switch (event.kind) {
     case "edit":
-      return edit(invocation, event);
+      return withinLimit(edit(invocation, event)).catch((error: unknown) => blockUnchecked(reasonOf(error)));
+    case "unknown-edit":
+      return blockUnchecked(`the arguments of ${plain(event.tool)} name no file`);
     case "lock":
       return event.agent === event.name ? exitCodes.ok : block(formatNameHint(event.name));
     case "end":
@@ -58,6 +64,37 @@ export async function hook(invocation: HookInvocation): Promise<number> {
     default:
       return exitCodes.ok;
   }
+}
+
+/**
+ * Returns the exit code of an agent hook that has failed with `exitCode`, for example on a usage error. Any code
+ * but 2 would let an edit through. Other events keep their code, because 2 would keep the agent from stopping.
+ */
+export async function failedHookExitCode(exitCode: number): Promise<number> {
+  if (process.stdin.isTTY) return exitCode;
+  const event = await readEventOnce();
+  return event?.kind === "end" || event?.kind === "other" ? exitCode : blockExitCode;
+}
+
+let reading: Promise<HookEvent | undefined> | undefined;
+
+function readEventOnce(): Promise<HookEvent | undefined> {
+  reading ??= withinLimit(readEvent()).catch(() => undefined);
+  return reading;
+}
+
+function hookLeftMs(): number {
+  return Math.max(1, Math.ceil(hookMsMax - process.uptime() * 1000));
+}
+
+/** Rejects at the hook's limit. The process then exits, which ends `work`. */
+function withinLimit<T>(work: Promise<T>): Promise<T> {
+  const detail = `the check did not finish within ${formatDuration(hookMsMax)}`;
+  return new Promise((settle, reject) => {
+    const error = new CliError({ exitCode: exitCodes.unavailable, code: "timeout", detail });
+    const timer = setTimeout(reject, hookLeftMs(), error);
+    work.then(settle, reject).finally(() => clearTimeout(timer));
+  });
 }
 
 /**
@@ -82,6 +119,12 @@ function block(text: string): number {
   return blockExitCode;
 }
 
+function blockUnchecked(reason: string): number {
+  return block(
+    `This edit was blocked because its files could not be locked: ${reason}\nDo not modify them by other means. Retry once, and then report this to the user.`,
+  );
+}
+
 /**
  * Returns a hint that tells the agent which name to pass to the MCP tools. That name must match the one that
  * the hook derives from the agent's session, or the agent's own locks would block its edits.
@@ -96,37 +139,25 @@ async function edit(
   invocation: HookInvocation,
   { name: agent, folder, paths }: Extract<HookEvent, { kind: "edit" }>,
 ): Promise<number> {
-  const { options, output } = invocation;
-  try {
-    const workDir = existsSync(folder) ? folder : process.cwd();
-    const resolver = resolverOf(options, workDir);
-    const absolutePaths = paths.map((path) => resolve(workDir, path));
-    const lockable = absolutePaths.flatMap((path) => {
-      const file = fileAt(resolver, path);
-      return file === undefined ? [] : [[path, file] as const];
-    });
-    const files = narrowIgnored(new Map(lockable));
-    const [first = workDir] = absolutePaths;
-    if (files.length === 0) return exitCodes.ok;
-    const requester = createRequester(invocation, editMsMax);
-    const name = editorOf(agent);
-    const { label = `${name} of ${defaultLabel()} in ${resolver.root}`, ttl: ttlMs = defaultTtlMs } = options;
-    const others = await othersFor(requester, resolver, [agent]);
-    const metadata = { why: "edits it", agent, clone: cloneName(checkoutOf(first) ?? resolver.root) };
-    const locks = new EditLocks({ ...requester, name, label: plain(label), ttlMs, metadata, others });
-    const rejection = await locks.take(files);
-    return rejection === undefined ? exitCodes.ok : block(formatRejection(rejection));
-  } catch (error) {
-    if (!isOutage(error))
-      return block(
-        `This edit was blocked because its files could not be locked: ${reasonOf(error)}\nDo not modify them by other means. Report this to the user.`,
-      );
-    const text = `editing ${paths.map((path) => quoted(path)).join(", ")} without a lock: ${reasonOf(error)}`;
-    output.note("unprotected", `holdfast: ${text}`);
-    // Agent clients show `systemMessage` to the user.
-    process.stdout.write(`${jsonOf({ systemMessage: `holdfast: ${text}` })}\n`);
-    return exitCodes.ok;
-  }
+  const { options } = invocation;
+  const workDir = existsSync(folder) ? folder : process.cwd();
+  const resolver = resolverOf(options, workDir);
+  const absolutePaths = paths.map((path) => resolve(workDir, path));
+  const lockable = absolutePaths.flatMap((path) => {
+    const file = fileAt(resolver, path);
+    return file === undefined ? [] : [[path, file] as const];
+  });
+  const files = narrowIgnored(new Map(lockable), hookLeftMs);
+  const [first = workDir] = absolutePaths;
+  if (files.length === 0) return exitCodes.ok;
+  const requester = createRequester(invocation, editMsMax);
+  const name = editorOf(agent);
+  const { label = `${name} of ${defaultLabel()} in ${resolver.root}`, ttl: ttlMs = defaultTtlMs } = options;
+  const others = await othersFor(requester, resolver, [agent]);
+  const metadata = { why: "edits it", agent, clone: cloneName(checkoutOf(first) ?? resolver.root) };
+  const locks = new EditLocks({ ...requester, name, label: plain(label), ttlMs, metadata, others });
+  const rejection = await locks.take(files);
+  return rejection === undefined ? exitCodes.ok : block(formatRejection(rejection));
 }
 
 /**
@@ -216,15 +247,8 @@ async function commit(invocation: HookInvocation): Promise<number> {
     invocation.output.failure({ exitCode: exitCodes.notAcquired, code: "locked", detail: text.join("\n") });
     return exitCodes.notAcquired;
   } catch (error) {
-    if (!isOutage(error)) {
-      const detail = `could not check the locks on the staged files: ${reasonOf(error)}\n\`git commit --no-verify\` skips the check.`;
-      throw new CliError({ exitCode: exitCodes.failed, code: "check-failed", detail });
-    }
-    invocation.output.note(
-      "unchecked",
-      `holdfast: committing without checking for locked files: ${reasonOf(error)}`,
-    );
-    return exitCodes.ok;
+    const detail = `could not check the locks on the staged files: ${reasonOf(error)}\n\`git commit --no-verify\` skips the check.`;
+    throw new CliError({ exitCode: exitCodes.failed, code: "check-failed", detail });
   }
 }
 
@@ -282,25 +306,6 @@ async function othersFor(
     resolver,
     holdings: { agent: "", awaited: [], isOwnSession: () => false, isOwn },
   });
-}
-
-/**
- * Error codes indicating that no leader is reachable. Excludes configuration errors and rejections such as
- * `overloaded`.
- */
-const outageCodes: ReadonlySet<string> = new Set([
-  "unreachable",
-  "timeout",
-  "request-timeout",
-  "unavailable",
-  "no-leader",
-  "not-leader",
-  "indeterminate",
-  "shutting-down",
-]);
-
-function isOutage(error: unknown): boolean {
-  return error instanceof CliError && outageCodes.has(error.failure.code);
 }
 
 function reasonOf(error: unknown): string {

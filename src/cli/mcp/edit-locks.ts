@@ -108,8 +108,7 @@ export class EditLocks {
       files,
       availableInMs: typeof availableInMs === "number" ? availableInMs : undefined,
     };
-    // The claim was rejected. From here on, the hook must not fail open, even if the cluster becomes
-    // unreachable.
+    // Report the conflict, even if the cluster becomes unreachable before its holder is known.
     return this.#takeRest(files, tries, unexplained).catch((error: unknown) => {
       if (error instanceof RefusedError) throw error;
       return unexplained;

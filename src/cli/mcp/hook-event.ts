@@ -15,6 +15,8 @@ export type HookEvent =
       readonly folder: string;
       readonly paths: readonly string[];
     }
+  /** A tool that always modifies a file, with arguments in an unknown format. */
+  | { readonly kind: "unknown-edit"; readonly tool: string }
   /** A call to one of the MCP server's locking tools. `agent` is the call's argument of that name. */
   | { readonly kind: "lock"; readonly name: string; readonly agent: unknown }
   /** The agent and its subagents have finished. */
@@ -28,6 +30,9 @@ const before = /^(?:pretooluse|beforetool)$/i;
 const turnEnd = /^(?:stop|stopfailure|afteragent|interrupt)$/i;
 const sessionEnd = /^sessionend$/i;
 const changing = /edit|write|replace|patch|create|insert|delete|remove|move|rename/i;
+/** Other tools that match `changing`, such as `TodoWrite`, may have nothing to do with files. */
+const fileTools =
+  /^(?:Edit|Write|NotebookEdit|Delete|apply_patch|write_file|replace|create_file|editFiles|edit_notebook_file|\w+_in(?:to)?_file)$/;
 const locking = /(?:^|[_:])(?:take|wait_for|release)_lock$/;
 
 /** Returns undefined if the string is not a hook event. */
@@ -38,7 +43,8 @@ export function parseHookEvent(text: string): HookEvent | undefined {
     String(names.map((name) => event[name]).find((value) => typeof value === "string" && value !== "") ?? "");
   const eventName = first("hook_event_name", "hookEventName");
   const session = first("session_id", "sessionId", "conversation_id").slice(0, sessionMax);
-  if (eventName === "" || session === "") return undefined;
+  if (eventName === "") return undefined;
+  if (session === "") return before.test(eventName) ? undefined : { kind: "other" };
   const name = agentName(session, first("agent_id"));
   const isFinished = turnEnd.test(eventName) && name === session && !hasSubagents(event["background_tasks"]);
   if (isFinished || sessionEnd.test(eventName)) return { kind: "end", name: session };
@@ -47,7 +53,8 @@ export function parseHookEvent(text: string): HookEvent | undefined {
   const input = event["tool_input"];
   if (locking.test(tool)) return { kind: "lock", name, agent: isObject(input) ? input["agent"] : undefined };
   const paths = changing.test(tool) ? [...new Set(pathsIn(input))] : [];
-  return paths.length === 0 ? { kind: "other" } : { kind: "edit", name, folder: first("cwd"), paths };
+  if (paths.length > 0) return { kind: "edit", name, folder: first("cwd"), paths };
+  return fileTools.test(tool) ? { kind: "unknown-edit", tool } : { kind: "other" };
 }
 
 /**

@@ -10,9 +10,12 @@ import { cloneName, repositoryRootOf } from "./repository.ts";
 /**
  * Scopes the locks of git-ignored files to their clone. `files` maps absolute paths to locks. A clone-scoped
  * lock is nested under the file's usual lock, so an explicit lock on the file or a parent directory still
- * blocks the edit. If git is unavailable, the locks are left unchanged.
+ * blocks the edit. If git is unavailable, or takes longer than `leftMs()`, the locks are left unchanged.
  */
-export function narrowIgnored(files: ReadonlyMap<string, AgentResource>): readonly AgentResource[] {
+export function narrowIgnored(
+  files: ReadonlyMap<string, AgentResource>,
+  leftMs: () => number,
+): readonly AgentResource[] {
   const topOfFile = new Map([...files.keys()].map((path) => [path, repositoryRootOf(dirname(path))]));
   const narrowed = new Map(files);
   for (const top of new Set(topOfFile.values())) {
@@ -23,6 +26,7 @@ export function narrowIgnored(files: ReadonlyMap<string, AgentResource>): readon
     const ignored = ignoredIn(
       top,
       inside.map(([path]) => pathspecOf(path)),
+      leftMs(),
     );
     const clone = createHash("sha256").update(cloneName(top)).digest("hex").slice(0, 8);
     for (const [path, { shown, lock, above }] of inside) {
@@ -33,11 +37,13 @@ export function narrowIgnored(files: ReadonlyMap<string, AgentResource>): readon
   return [...narrowed.values()];
 }
 
-function ignoredIn(cwd: string, pathspecs: readonly string[]): ReadonlySet<string> {
+function ignoredIn(cwd: string, pathspecs: readonly string[], timeoutMs: number): ReadonlySet<string> {
   const { status, stdout } = spawnSync("git", ["check-ignore", "-z", "--stdin"], {
     cwd,
     input: pathspecs.join("\0"),
     encoding: "utf8",
+    timeout: timeoutMs,
+    killSignal: "SIGKILL",
     stdio: ["pipe", "pipe", "ignore"],
   });
   return new Set(status === 0 ? stdout.split("\0") : []);

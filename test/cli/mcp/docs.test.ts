@@ -91,13 +91,20 @@ describe.each([
 
     expect(Object.keys(hooks)).toEqual(events);
     expect(commands.map(({ command }) => command)).toEqual(
-      events.map(() => "holdfast mcp --hook --endpoint 127.0.0.1:7400"),
+      events.map(
+        (event) => `holdfast mcp --hook --endpoint 127.0.0.1:7400${event === before ? " || exit 2" : ""}`,
+      ),
     );
   });
 
   it("locks the edited file for every editing tool", () => {
     for (const [tool, input] of Object.entries(edits))
       expect(handled(before, tool, input), tool).toMatchObject({ kind: "edit", paths: ["a"] });
+  });
+
+  it("does not overlook an editing tool whose arguments are in an unknown format", () => {
+    for (const tool of Object.keys(edits))
+      expect(handled(before, tool, { target: "a" })).toEqual({ kind: "unknown-edit", tool });
   });
 
   it("runs the hook before every call to a locking tool", () => {
