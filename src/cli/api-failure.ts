@@ -61,7 +61,7 @@ function remedyOf(body: PartialProblem, code: string): string | undefined {
     case "not-found":
       return missingRemedy(body);
     case "session-expired":
-      return "Open a new session with `holdfast session create`, or omit --session and unset HOLDFAST_SESSION.";
+      return "Open a new session with `holdfast session create --ttl 10m`, or omit --session and unset HOLDFAST_SESSION.";
     case "exceeds-capacity":
       return "Request fewer permits with --permits, or raise the capacity with `holdfast semaphore set NAME --capacity N`.";
     case "capacity-conflict":
@@ -91,7 +91,7 @@ function missingRemedy({ missing, name }: PartialProblem): string | undefined {
   if (missing === "semaphore")
     return `Pass \`--capacity N\` with --permits, or create it with \`holdfast semaphore set ${shellSafeName(name)} --capacity N\`.`;
   if (missing !== "session") return undefined;
-  return "List live sessions with `holdfast session ls`, or open one with `holdfast session create`.";
+  return "List live sessions with `holdfast session ls`, or open one with `holdfast session create --ttl 10m`.";
 }
 
 /** Replaces the server's message, which mentions `waitMs`, a field that CLI users never see. */

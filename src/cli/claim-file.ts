@@ -4,7 +4,10 @@
  * ID is a secret. The file is written before the claim is requested. A crash therefore cannot leave behind a
  * claim with unknown IDs.
  */
+import { randomUUID } from "node:crypto";
 import { readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { isClaimId, isSessionId } from "../api/names.ts";
 import { CliError, exitCodes, usageError } from "./exit-codes.ts";
 
@@ -42,6 +45,18 @@ export class ClaimFile {
 
   remove(): void {
     if (this.#isOurs) rmSync(this.path, { force: true });
+  }
+}
+
+/** Saves a claim whose caller named no file. Returns the path, or undefined if it cannot be written. */
+export function writeTemporaryClaimFile(record: SavedClaim): string | undefined {
+  const path = join(tmpdir(), `holdfast-claim-${randomUUID()}`);
+  try {
+    write(path, record, "wx");
+    return path;
+  } catch {
+    // The claim is held, and ends with its TTL.
+    return undefined;
   }
 }
 

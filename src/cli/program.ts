@@ -57,7 +57,7 @@ export function createProgram(host: ProgramHost, version: string): Command {
   });
   rejectUnknownCommands(program);
   addCommonHelp(program, {
-    "holdfast acquire billing/close --wait 1m": "acquire a lock, waiting up to a minute",
+    "holdfast acquire billing/close --ttl 10m": "acquire a lock for ten minutes",
     "holdfast ls": "list locks and their holders",
   });
   program.addHelpText("after", exitCodeHelp);

@@ -30,9 +30,9 @@ async function follow(message: string): Promise<void> {
 const create = "semaphore set x --capacity 1";
 
 it.each([
-  ["a missing semaphore", [], "acquire x --permits 2"],
-  ["too many permits", [create], "acquire x --permits 2"],
-  ["another capacity", [create], "acquire x --permits 2 --capacity 5"],
+  ["a missing semaphore", [], "acquire x --ttl 1m --permits 2"],
+  ["too many permits", [create], "acquire x --ttl 1m --permits 2"],
+  ["another capacity", [create], "acquire x --ttl 1m --permits 2 --capacity 5"],
 ])("the advice for %s makes the command succeed", async (_, setup, line) => {
   for (const step of setup) await cli(`holdfast ${step}`);
 
@@ -51,8 +51,8 @@ it("the advice for a missing permission makes the command succeed", async () => 
 
 it.each([
   ["a semaphore that is not a lock", [create], "show x"],
-  ["a lock that is not a semaphore", ["acquire x"], "semaphore show x"],
-  ["a semaphore in use", [create, "acquire x --permits 1"], "semaphore delete x"],
+  ["a lock that is not a semaphore", ["acquire x --ttl 1m"], "semaphore show x"],
+  ["a semaphore in use", [create, "acquire x --ttl 1m --permits 1"], "semaphore delete x"],
   ["an unknown session", [], "session show 0123456789abcdef"],
   ["a deleted token's sessions", ["token set x read:x"], "token delete x"],
 ])("the advice for %s runs", async (_, setup, line) => {

@@ -245,7 +245,7 @@ describe("usage errors", () => {
     [["release", "3f9a_1"], /no session given: pass it with --session, or set HOLDFAST_SESSION/],
     [
       ["release", "nightly"],
-      /nightly looks like a lock name, .* claim ID that `acquire` printed.*\n.* --as me`/,
+      /nightly looks like a lock name, .* claim ID that `acquire` printed.*\n.* --as me --ttl 10m`/,
     ],
     [["release", "büro/close"], /büro\/close looks like a lock name/],
     [["release", "billing/close", "--session", "0123456789abcdef"], /looks like a lock name/],

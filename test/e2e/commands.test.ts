@@ -27,7 +27,7 @@ function holdfast(...args: readonly string[]): Promise<CliResult> {
  * in-process.
  */
 function acquireInProcess(...args: readonly string[]): Promise<CliResult> {
-  return run(["acquire", ...args], {
+  return run(["acquire", "--ttl", "1m", ...args], {
     environment: { HOLDFAST_ENDPOINTS: cluster.urls.join(",") },
     inProcess: true,
   });
@@ -118,10 +118,12 @@ describe("acquire", () => {
     expect(shared).toMatchObject({ state: "held", resources: [{ lock: name, mode: "shared" }] });
     expect(shared["maxHoldLeftMs"]).toBeGreaterThan(0);
 
-    expect((await holdfast("acquire", name, "-n", "-s")).stdout).toMatch(/mode +shared\n/);
+    expect((await holdfast("acquire", name, "-n", "-s", "--ttl", "1m")).stdout).toMatch(/mode +shared\n/);
     expect(await acquireInProcess(name, "-n")).toMatchObject({ code: 75, stdout: "" });
     const pool = tools.name();
-    expect(await json("acquire", pool, "-n", "--permits", "2", "--capacity", "3")).toMatchObject({
+    expect(
+      await json("acquire", pool, "-n", "--ttl", "1m", "--permits", "2", "--capacity", "3"),
+    ).toMatchObject({
       resources: [{ semaphore: pool, permits: 2 }],
     });
     const taken = await acquireInProcess(pool, "-n", "--permits", "2");

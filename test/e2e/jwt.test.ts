@@ -98,7 +98,7 @@ it("a JWT of nearly 16 KiB with a long SPIFFE ID holds a lock that survives a ba
   const jwt = jwtWith({ project: `spiffe://a.org/${workload}`, groups: "g".repeat(11_500) });
   await secured.admin("token", "set", name, "acquire:ci/", "--no-secret");
 
-  const acquired = await runWith(jwt, "acquire", "ci/long", "--as", "long");
+  const acquired = await runWith(jwt, "acquire", "ci/long", "--as", "long", "--ttl", "15s");
   await secured.admin("cluster", "backup", path("long.backup"));
   const byOther = await runWith(jwtWith(), "release", "--as", "long");
 

@@ -437,7 +437,7 @@ const alone: readonly Mistake[] = [
   },
   {
     mistake: "an endpoint that is another JSON API and returns 404",
-    args: ["acquire", "x", "-n", "--endpoint", "http://$other-api"],
+    args: ["acquire", "x", "-n", "--endpoint", "http://$other-api", "--ttl", "1m"],
     code: 69,
     wrong: "responded with status 404, but is not a Holdfast node",
     where: "http://$other-api",
@@ -693,7 +693,7 @@ const serving: readonly Mistake[] = [
   },
   {
     mistake: "an out-of-range lock-delay",
-    args: ["acquire", "x", "--lock-delay", "10h"],
+    args: ["acquire", "x", "--lock-delay", "10h", "--ttl", "1m"],
     code: 64,
     wrong: "must be",
     where: "--lock-delay",
@@ -709,8 +709,24 @@ const serving: readonly Mistake[] = [
     remedy: "between 0 and 60000 ms",
   },
   {
+    mistake: "`acquire` without a TTL",
+    args: ["acquire", "x"],
+    code: 64,
+    wrong: "nothing renews the lock",
+    where: "--ttl is required",
+    remedy: "such as --ttl 10m. To renew the lock instead, use --keep or `holdfast run`.",
+  },
+  {
+    mistake: "`session create` without a TTL",
+    args: ["session", "create"],
+    code: 64,
+    wrong: "nothing renews the session",
+    where: "--ttl is required",
+    remedy: "such as --ttl 10m",
+  },
+  {
     mistake: "`acquire` on a semaphore that does not exist",
-    args: ["acquire", "nothing", "--permits", "1"],
+    args: ["acquire", "nothing", "--permits", "1", "--ttl", "1m"],
     code: 1,
     wrong: 'Semaphore "nothing" does not exist',
     where: "nothing",
@@ -726,7 +742,7 @@ const serving: readonly Mistake[] = [
   },
   {
     mistake: "a request for more permits than the capacity",
-    args: ["acquire", "three", "--permits", "5", "-n"],
+    args: ["acquire", "three", "--permits", "5", "-n", "--ttl", "1m"],
     code: 64,
     wrong: "the semaphore's capacity is 3",
     where: "Cannot grant 5 permits",
@@ -735,7 +751,7 @@ const serving: readonly Mistake[] = [
   },
   {
     mistake: "a --capacity that differs from the semaphore's",
-    args: ["acquire", "three", "--permits", "1", "--capacity", "4", "-n"],
+    args: ["acquire", "three", "--permits", "1", "--capacity", "4", "-n", "--ttl", "1m"],
     code: 1,
     wrong: "has capacity 3",
     where: "three",
@@ -743,7 +759,7 @@ const serving: readonly Mistake[] = [
   },
   {
     mistake: "--permits on a name that is in use as a lock",
-    args: ["acquire", "held", "--permits", "1", "-n"],
+    args: ["acquire", "held", "--permits", "1", "-n", "--ttl", "1m"],
     code: 1,
     wrong: "is in use as a lock",
     where: "held",
@@ -763,7 +779,7 @@ const serving: readonly Mistake[] = [
     code: 1,
     wrong: "No session with this ID exists",
     where: "session",
-    remedy: "open one with `holdfast session create`",
+    remedy: "open one with `holdfast session create --ttl 10m`",
   },
   {
     mistake: "`session kill` with an unknown ref",
@@ -791,7 +807,7 @@ const serving: readonly Mistake[] = [
   },
   {
     mistake: "a claim file that already exists",
-    args: ["acquire", "x", "-n", "--claim-file", "$sound.yaml"],
+    args: ["acquire", "x", "-n", "--claim-file", "$sound.yaml", "--ttl", "1m"],
     code: 73,
     wrong: "already exists",
     where: "the claim file $sound.yaml",
@@ -799,7 +815,7 @@ const serving: readonly Mistake[] = [
   },
   {
     mistake: "a claim file in a missing directory",
-    args: ["acquire", "x", "-n", "--claim-file", "$nowhere/claim"],
+    args: ["acquire", "x", "-n", "--claim-file", "$nowhere/claim", "--ttl", "1m"],
     code: 73,
     wrong: "no such file or directory",
     where: "cannot write the claim file $nowhere/claim",
@@ -1014,7 +1030,7 @@ const withoutN3: readonly Mistake[] = [
 const withoutQuorum: readonly Mistake[] = [
   {
     mistake: "`acquire` without quorum",
-    args: ["acquire", "x", "-n", "--timeout", "4s"],
+    args: ["acquire", "x", "-n", "--timeout", "4s", "--ttl", "1m"],
     code: 69,
     wrong: "the cluster is currently unavailable",
     where: "Tried: http://$node",

@@ -37,7 +37,7 @@ test("three jobs share one lock as a named holder, and no other client can acqui
   const [lockName, release] = [name(), `release ${name()}`];
 
   const first = await command("acquire", lockName, "--as", release, "--ttl", "1m", "--wait", "1m");
-  const between = await command("acquire", lockName, "-n");
+  const between = await command("acquire", lockName, "-n", "--ttl", "15s");
   const second = await run([lockName, "--as", release, "--", "echo", "migrated"]).ended;
   const after = await holderOf(lockName);
   const last = await command("release", "--as", release);
@@ -73,9 +73,9 @@ test("overlapping jobs of a named holder keep the lock when the first of them en
 
   const long = job("1.5");
   const short = await job("0.1");
-  const between = await command("acquire", lockName, "-n");
+  const between = await command("acquire", lockName, "-n", "--ttl", "15s");
   const ended = await long;
-  const after = await command("acquire", lockName, "-n");
+  const after = await command("acquire", lockName, "-n", "--ttl", "15s");
   await command("release", "--as", holder);
 
   expect([short, between, ended, after].map(({ code }) => code)).toEqual([0, 75, 0, 75]);
@@ -151,7 +151,7 @@ describe("library clients with the same named holder", () => {
     const between = await lock(lockName);
     await first.close();
     fences.push(await second.withLock([lockName], (held) => second.withLock(lockName, () => held.fence)));
-    const rejected = await command("acquire", lockName, "-n");
+    const rejected = await command("acquire", lockName, "-n", "--ttl", "15s");
     await second.releaseAll();
     await second.releaseAll();
 

@@ -220,14 +220,14 @@ test("`holdfast note` writes a note for the next holder, and exits with 90 if th
   const file = join(directory.path, "claim");
   const noted = name();
   const cli = (...args: readonly string[]) => holdfast(args, cluster.urls);
-  await cli("acquire", noted, "--claim-file", file);
+  await cli("acquire", noted, "--ttl", "1m", "--claim-file", file);
   const written = await cli("note", "half\nway", "--claim-file", file);
   const shown = await cli("show", noted);
   const { sessionId } = JSON.parse(readFileSync(file, "utf8"));
   await request("DELETE", `/v1/sessions/${sessionId}`);
   const late = await cli("note", "late", "--claim-file", file);
   const next = await tools.run([noted, "-c", 'printf %s "$HOLDFAST_NOTE"']).ended;
-  const taken = await cli("acquire", noted, "--claim-file", join(directory.path, "next"));
+  const taken = await cli("acquire", noted, "--ttl", "1m", "--claim-file", join(directory.path, "next"));
   const nowhere = await cli("note", "x");
   directory.remove();
 

@@ -1,7 +1,7 @@
 /**
- * `holdfast acquire`: acquires one claim. Without --keep, the command exits with the claim held and warns
- * that its session is not being renewed. With --keep, it stays in the foreground, renews the session, and
- * reports immediately if the lock is lost.
+ * `holdfast acquire`: acquires one claim. Without --keep, the command exits with the claim held for the TTL
+ * that its caller chose. With --keep, it stays in the foreground, renews the session, and reports immediately
+ * if the lock is lost. It never prints the session ID, which is a credential.
  */
 import type { ResourceView } from "../../api/types.ts";
 import { shellQuote } from "../../base/shell-quote.ts";
@@ -11,7 +11,7 @@ import type { ClientSession } from "../../clients/typescript/session/index.ts";
 import { untilAborted } from "../../clients/typescript/transport/index.ts";
 import { isOnlyPermits, wantedName } from "../../clients/typescript/values/index.ts";
 import { apiFailure } from "../api-failure.ts";
-import { ClaimFile } from "../claim-file.ts";
+import { ClaimFile, writeTemporaryClaimFile } from "../claim-file.ts";
 import { abandon, claim, type HeldClaim, releaseMsMax, WaitDeadline } from "../claims.ts";
 import type { Online } from "../declare.ts";
 import { CliError, exitCodes, usageError } from "../exit-codes.ts";
@@ -35,12 +35,14 @@ export interface AcquireOptions extends TargetOptions {
 export async function acquire({ operands, options, output }: Online<AcquireOptions>): Promise<number> {
   const wanted = wantedOf(lockNameOf(operands[0]), options);
   const name = wantedName(wanted);
-  checkOptions(options);
-  const { ttl: ttlMs, label, session: id, claimFile } = options;
   const holder = options.as === undefined ? undefined : holderOf(options.as);
+  checkOptions(options);
+  checkLifetime(options);
+  const { ttl: ttlMs, label, session: id, claimFile } = options;
   const client = connect(options);
   const stop = watchForStop();
   const { signal } = stop;
+  if (options.keep === true) stop.watchStdin();
   const file = claimFile === undefined ? undefined : new ClaimFile(claimFile);
   let session: ClientSession | undefined;
   let held: HeldClaim | undefined;
@@ -71,13 +73,16 @@ export async function acquire({ operands, options, output }: Online<AcquireOptio
         void client.learnMembers();
       },
     });
+    signal.throwIfAborted();
     output.line(held.view, formatHeld(held, name));
     const { claimId, fence } = held.hold;
     if (options.keep !== true) {
       await refresh(session, claimId);
-      file?.write({ ...ids, claimId, fence, endpoints: client.endpoints });
-      if (session.kind === "own" || holder !== undefined)
-        reportTimeLeft(output, session, claimId, { holder, claimFile });
+      const saved = { ...ids, claimId, fence, endpoints: client.endpoints };
+      file?.write(saved);
+      if (holder !== undefined) reportTimeLeft(output, session, claimId, { holder });
+      else if (ids.ownSession)
+        reportTimeLeft(output, session, claimId, { claimFile: claimFile ?? writeTemporaryClaimFile(saved) });
       return exitCodes.ok;
     }
   } catch (error) {
@@ -86,10 +91,13 @@ export async function acquire({ operands, options, output }: Online<AcquireOptio
     file?.remove();
     if (!signal.aborted) throw error;
     const { signal: signalName, exitCode } = signal.reason as StopReason;
+    if (signalName === undefined)
+      throw usageError(
+        `${name} was not acquired: stdin is closed, so --keep would release it immediately\nKeep stdin open, or add </dev/null to hold the lock until a signal.`,
+      );
     output.note("cancelled", `cancelled by ${signalName}; ${name} was not acquired`);
     return exitCode;
   }
-  stop.watchStdin();
   return keep({ client, output, session, held, signal });
 }
 
@@ -111,6 +119,15 @@ function checkOptions(options: AcquireOptions): void {
   if (session !== undefined) sessionIdOf(session, "pass it with --session");
 }
 
+/** The default TTL suits a session that is renewed. Work under one that is not would outlast it. */
+function checkLifetime({ ttl, keep, session, as }: AcquireOptions): void {
+  const isBorrowed = session !== undefined && as === undefined;
+  if (ttl === undefined && keep !== true && !isBorrowed)
+    throw usageError(
+      "--ttl is required, because nothing renews the lock after `acquire` exits\nPass a TTL that outlasts the work, such as --ttl 10m. To renew the lock instead, use --keep or `holdfast run`.",
+    );
+}
+
 /** If the last renewal is older than this, the command renews the session before exiting. */
 const staleMs = 1000;
 
@@ -128,16 +145,20 @@ function reportTimeLeft(
   { holder, claimFile }: { readonly holder?: string | undefined; readonly claimFile?: string | undefined },
 ): void {
   const leftMs = session.leftMs();
-  const releaseArgs =
+  const how =
     holder !== undefined
-      ? `--as ${shellQuote(holder)}`
-      : claimFile === undefined
-        ? `${claimId} --session ${session.id}`
-        : `--claim-file ${claimFile}`;
+      ? `release it with: holdfast release --as ${shellQuote(holder)}`
+      : claimFile !== undefined
+        ? `release it with: holdfast release --claim-file ${shellQuote(claimFile)}`
+        : "it cannot be released earlier, because the temporary directory is not writable; next time, pass --claim-file";
   output.note(
     "unrenewed",
-    `this claim is not being renewed: it is valid for another ${age(leftMs)}\nrelease it with: holdfast release ${releaseArgs}`,
-    { leftMs: Math.floor(leftMs), claimId, sessionId: session.id },
+    `this claim is not being renewed: it is valid for another ${age(leftMs)}\n${how}`,
+    {
+      leftMs: Math.floor(leftMs),
+      claimId,
+      claimFile,
+    },
   );
 }
 

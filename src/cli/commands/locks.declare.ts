@@ -152,8 +152,8 @@ export const lockCommands: CommandTable = {
   "acquire <name>": {
     summary: "acquire a lock or semaphore permits, and print the fencing token",
     details: [
-      "Waits indefinitely by default. Without --session, opens a new session that is not renewed after the command exits; stderr shows",
-      "how long the claim stays valid. --claim-file saves what `release` needs. --keep stays in the foreground, renews the session, and",
+      "Waits indefinitely by default. Nothing renews the lock after the command exits, so --ttl must outlast your work. --claim-file",
+      "saves what `release` needs; without it, stderr names a temporary file. --keep stays in the foreground, renews the session, and",
       "releases on TERM, INT, or EOF on a piped stdin. With --keep, exit code 90 means that the lock was lost.",
     ],
     operands: { name: "lock or semaphore name, such as billing/close" },
@@ -162,7 +162,7 @@ export const lockCommands: CommandTable = {
       "-w, --wait <duration>": "give up after waiting this long (exit code 75)",
       "-n, --nonblock": "fail immediately instead of waiting",
       "--session <id>": ["use this existing session, and renew it while waiting", env("HOLDFAST_SESSION")],
-      "--ttl <duration>": "TTL of the new session (default: the cluster setting, normally 15s)",
+      "--ttl <duration>": "how long the lock lasts without a renewal; required without --keep or --session",
       "--lock-delay <duration>":
         "how long the lock stays unavailable if its holder dies (default: the session's lock-delay)",
       "--max-hold <duration>": "end the hold after this long, even if the session is renewed",
@@ -420,7 +420,7 @@ export const sessionCommands: CommandTable = {
   session: {
     summary: "open, list, close and kill sessions (leases)",
     examples: {
-      "export HOLDFAST_SESSION=$(holdfast session create -o json | jq -r .sessionId)":
+      "export HOLDFAST_SESSION=$(holdfast session create --ttl 10m -o json | jq -r .sessionId)":
         "open a session and export its ID",
       "holdfast session ls": "list live sessions",
     },
@@ -432,8 +432,7 @@ export const sessionCommands: CommandTable = {
       "to renew it, repeat the command with the same --id and options.",
     ],
     options: {
-      "--ttl <duration>":
-        "how long the session lives without a renewal (default: the cluster setting, normally 15s)",
+      "--ttl <duration>": "how long the session lives without a renewal (required)",
       "--lock-delay <duration>":
         "how long the session's locks stay unavailable if it expires (default: the cluster setting, normally 5s)",
       "--label <text>": "human-readable label, shown to other clients",

@@ -79,7 +79,7 @@ function isLockName(operand: string, session = process.env["HOLDFAST_SESSION"] ?
 function formatLockNameHint(operand: string): string {
   const lines = [
     `${operand} looks like a lock name, but \`release\` takes the claim ID that \`acquire\` printed.`,
-    "To release without a claim ID, acquire as a named holder (`holdfast acquire NAME --as me`), then run `holdfast release --as me`.",
+    "To release without a claim ID, acquire as a named holder (`holdfast acquire NAME --as me --ttl 10m`), then run `holdfast release --as me`.",
   ];
   const forClaims = "If it is a claim ID, pass its session with --session or HOLDFAST_SESSION.";
   return (isClaimId(operand) ? [...lines, forClaims] : lines).join("\n");

@@ -27,6 +27,10 @@ export interface CreateOptions {
 export async function create({ options, output }: Online<CreateOptions>): Promise<void> {
   const { id, ttl: ttlMs, lockDelay: lockDelayMs, label } = options;
   const sessionId = id === undefined ? randomBytes(16).toString("hex") : sessionIdOf(id, "");
+  if (ttlMs === undefined)
+    throw usageError(
+      "--ttl is required, because nothing renews the session after `session create` exits\nPass a TTL that outlasts the work, or the time between your renewals, such as --ttl 10m.",
+    );
   const body = { sessionId, ttlMs, lockDelayMs, label };
   const response = await callApi<SessionView>(options, { method: "POST", path: "/v1/sessions", body });
   const { sessionRef: ref, ttlMs: granted } = response.body;

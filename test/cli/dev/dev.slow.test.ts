@@ -1,6 +1,6 @@
 import { spawnSync } from "node:child_process";
 import { randomBytes } from "node:crypto";
-import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { createServer } from "node:net";
 import { join } from "node:path";
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from "vitest";
@@ -108,7 +108,8 @@ describe("`holdfast dev` with one node", () => {
    * in-process.
    */
   function acquireInProcess(...args: readonly string[]): Promise<CliResult> {
-    return run(["acquire", ...args], { ...options, inProcess: true });
+    const ttl = args.includes("--session") ? [] : ["--ttl", "1m"];
+    return run(["acquire", ...ttl, ...args], { ...options, inProcess: true });
   }
 
   afterAll(async () => {
@@ -178,6 +179,51 @@ describe("`holdfast dev` with one node", () => {
     expect(existsSync(file)).toBe(false);
     expect(await run(["try", "a/b"], options)).toMatchObject({ code: 0, stdout: "a/b is free\n" });
     expect((await run(["session", "ls"], options)).stdout).toBe("");
+  });
+
+  test.each([[[]], [["--as", "me"]], [["--max-hold", "1h"]]])(
+    "rejects an acquire that nothing renews, with %j and no --ttl",
+    async (flags) => {
+      const result = await run(["acquire", "lapsing", ...flags], { ...options, inProcess: true });
+
+      expect(result).toMatchObject({ code: 64, stdout: "" });
+      expect((await run(["try", "lapsing"], options)).code).toBe(0);
+    },
+  );
+
+  test("makes acquire --keep fail without a grant if stdin is at EOF", async () => {
+    const before = await sessionCount();
+
+    const { code, stdout, stderr } = await run(["acquire", "closed-stdin", "--keep"], options);
+
+    expect({ code, stdout }).toEqual({ code: 64, stdout: "" });
+    expect(stderr).toMatchInlineSnapshot(`
+      "holdfast: closed-stdin was not acquired: stdin is closed, so --keep would release it immediately
+      Keep stdin open, or add </dev/null to hold the lock until a signal.
+      "
+    `);
+    expect(await sessionCount()).toBe(before);
+  });
+
+  test.each(["text", "json"])("keeps the session ID out of acquire's %s output", async (format) => {
+    const environment = { ...options.environment, TMPDIR: temporary.path };
+
+    const { stdout, stderr } = await run(["acquire", "s", "--ttl", "1m", "-o", format], { environment });
+
+    const [, file = ""] = /holdfast release --claim-file ([^\s"]+)/.exec(stderr) ?? [];
+    expect(stdout + stderr).not.toContain(json(readFileSync(file, "utf8"))["sessionId"]);
+    expect(statSync(file).mode & 0o777).toBe(0o600);
+    expect(await run(["release", "--claim-file", file], options)).toMatchObject({ code: 0 });
+    expect((await run(["try", "s"], options)).code).toBe(0);
+  });
+
+  test("lets acquire succeed without a writable temporary directory", async () => {
+    const environment = { ...options.environment, TMPDIR: join(temporary.path, "missing") };
+
+    const { code, stderr } = await run(["acquire", "t", "--ttl", "1m", "-o", "json"], { environment });
+
+    expect(code).toBe(0);
+    expect(Object.keys(json(stderr))).toEqual(["event", "leftMs", "claimId", "text"]);
   });
 
   test("makes `acquire -n` and `acquire -w` exit with 75 and report the holder if the lock is held", async () => {
@@ -304,7 +350,7 @@ describe("`holdfast dev` with one node", () => {
 
   test("keeps no waiter in the queue after an interrupted acquire", async () => {
     await hold("q");
-    const waiter = start(["acquire", "q"], options);
+    const waiter = start(["acquire", "q", "--ttl", "1m"], options);
     await waiter.waitForOutput("stderr", /waiting for q/);
 
     waiter.child.kill("SIGINT");
