@@ -118,7 +118,7 @@ describe("the OpenTofu bridge", () => {
     });
     const { Info } = JSON.parse((await response.toArray()).join(""));
     expect(Info.replace(cluster.directory, "")).toMatchInlineSnapshot(
-      `"The password is missing or wrong. Run: export TF_HTTP_USERNAME=holdfast TF_HTTP_PASSWORD="$(cat /states/password)""`,
+      `"The password is missing or wrong. Run: export TF_HTTP_USERNAME=holdfast TF_HTTP_PASSWORD="$(cat '/states/password')""`,
     );
   });
 

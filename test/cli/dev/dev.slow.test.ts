@@ -135,7 +135,7 @@ describe("`holdfast dev` with one node", () => {
       ),
     });
     expect(acquired.stderr).toMatch(/this claim is not being renewed: it is valid for another 5\ds/);
-    expect(acquired.stderr).toContain(`holdfast release --claim-file ${file}`);
+    expect(acquired.stderr).toContain(`holdfast release --claim-file '${file}'`);
     const { claimId, sessionId } = json(readFileSync(file, "utf8"));
     expect(acquired.stdout).not.toContain(String(sessionId));
 
@@ -210,7 +210,7 @@ describe("`holdfast dev` with one node", () => {
 
     const { stdout, stderr } = await run(["acquire", "s", "--ttl", "1m", "-o", format], { environment });
 
-    const [, file = ""] = /holdfast release --claim-file ([^\s"]+)/.exec(stderr) ?? [];
+    const [, file = ""] = /holdfast release --claim-file '([^']+)'/.exec(stderr) ?? [];
     expect(stdout + stderr).not.toContain(json(readFileSync(file, "utf8"))["sessionId"]);
     expect(statSync(file).mode & 0o777).toBe(0o600);
     expect(await run(["release", "--claim-file", file], options)).toMatchObject({ code: 0 });
