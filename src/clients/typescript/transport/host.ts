@@ -41,7 +41,7 @@ export interface ClientHost {
   /** Closes the connections to a node that are not in use. */
   closeIdle?(origin: string): void;
   /** Starts the renewal thread. Default: a worker that all of the process's clients share. */
-  readonly startThread?: (onExit: () => void) => HostThread;
+  readonly startThread?: (onExit: (error?: unknown) => void) => HostThread;
   /** Closes any connections that the host keeps open. */
   close?(): void;
   /**
