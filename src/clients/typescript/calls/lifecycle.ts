@@ -3,16 +3,13 @@
  * steps: it stops its sessions, which signals the holders, and closes them once the holders' work has ended.
  * It never frees a lock under a running callback.
  */
+
 import { setMaxListeners } from "node:events";
 import { endpointOf, localEndpoints, nodeUrl } from "../../../api/endpoints.ts";
+import { checkOptions } from "../../../base/check-options.ts";
 import { waitMsMaxIn } from "../acquire/acquire.ts";
 import type { AcquireContext } from "../acquire/acquire-request.ts";
-import {
-  checkOptions,
-  type HoldfastOptions,
-  type ShutdownOptions,
-  shutdownOptions,
-} from "../acquire/options.ts";
+import { type HoldfastOptions, type ShutdownOptions, shutdownOptions } from "../acquire/options.ts";
 import { Places } from "../acquire/places.ts";
 import { persistentQueueing } from "../acquire/queueing.ts";
 import { createClaims, throwFailure } from "../protocol/claims.ts";

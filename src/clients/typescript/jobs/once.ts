@@ -4,6 +4,7 @@
  */
 
 import { guardNameOf } from "../../../api/names.ts";
+import { checkOptions, type OptionTypes } from "../../../base/check-options.ts";
 import type { LockOptions, Work, WorkOptions } from "../acquire/options.ts";
 import type { WorkFactory } from "../calls/held-work.ts";
 import type { CallRunner } from "../calls/runner.ts";
@@ -56,6 +57,13 @@ export interface OnceContext {
   readonly guardRunner: (() => CallRunner) | undefined;
 }
 
+const scheduleFields: OptionTypes<OnceSchedule> = {
+  schedule: ["string"],
+  timeZone: ["string"],
+  dueWithinMs: ["number"],
+  rerun: ["boolean"],
+};
+
 function jobOf(key: OnceKey | OnceSchedule, options: OnceOptions, { host }: ElapsedClock): OnceJob {
   const overdueAfterMs = options.overdueAfterMs ?? undefined;
   const { schedule: expression, timeZone, dueWithinMs, rerun } = Object(key) as Partial<OnceSchedule>;
@@ -64,6 +72,7 @@ function jobOf(key: OnceKey | OnceSchedule, options: OnceOptions, { host }: Elap
     throw new TypeError(
       'once: a schedule needs a time zone, as in { schedule: "0 3 * * *", timeZone: "UTC" }',
     );
+  checkOptions("once", Object(key), scheduleFields);
   if (overdueAfterMs !== undefined)
     throw new TypeError("once: with a schedule, use dueWithinMs instead of overdueAfterMs");
   // The cluster validates a schedule after the grant, so a rejected host's minimum hold would block the others.
@@ -84,8 +93,10 @@ function jobOf(key: OnceKey | OnceSchedule, options: OnceOptions, { host }: Elap
 function markerOf(key: OnceKey | OnceSchedule): OnceMarker {
   if (typeof key === "string" && key !== "") return { note: key, number: undefined };
   const { newer } = Object(key) as { readonly newer?: number };
-  if (newer !== undefined && Number.isSafeInteger(newer) && newer >= 0)
+  if (newer !== undefined && Number.isSafeInteger(newer) && newer >= 0) {
+    checkOptions("once", Object(key), { newer: ["number"] });
     return { note: String(newer), number: newer };
+  }
   throw new TypeError("once: the key must be a non-empty string, or { newer: n } with an integer n >= 0");
 }
 

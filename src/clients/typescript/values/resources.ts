@@ -1,5 +1,6 @@
 /** The locks and permits that one claim requests. */
 import { resourceNameOf, toNfc } from "../../../api/names.ts";
+import { checkOptions, type OptionTypes } from "../../../base/check-options.ts";
 
 /** A lock to acquire as part of an atomic multi-lock acquisition. */
 export interface LockResource {
@@ -34,7 +35,18 @@ export type RequestedResources =
   | (PermitsResource & { readonly permits: number })
   | { readonly resources: readonly (LockResource | PermitsResource)[] };
 
-/** Normalizes the resources argument. `mode` is the default for locks that do not specify one. */
+const lockFields: OptionTypes<LockResource> = { lock: ["string"], mode: ["string"] };
+const permitsFields: OptionTypes<PermitsResource> = {
+  semaphore: ["string"],
+  permits: ["number"],
+  capacity: ["number"],
+  slots: ["boolean"],
+};
+
+/**
+ * Normalizes the resources argument. `mode` is the default for locks that do not specify one. Throws TypeError
+ * for a resource with an unknown field.
+ */
 export function requestedResources(
   requested: string | readonly Resource[],
   mode: "exclusive" | "shared" = "exclusive",
@@ -42,6 +54,7 @@ export function requestedResources(
   if (!Array.isArray(requested)) return { lock: normalizeName(requested as string), mode };
   const resources = requested.map((resource: Resource) => {
     const named = typeof resource === "string" ? { lock: resource } : resource;
+    checkOptions("resource", named, "semaphore" in named ? permitsFields : lockFields);
     if ("lock" in named) return { mode, ...withoutEmpty({ ...named, lock: normalizeName(named.lock) }) };
     return { ...named, semaphore: normalizeName(named.semaphore) };
   });

@@ -2,7 +2,7 @@
  * Tests invalid options, which callers can pass if they do not use type checking. Each method reports invalid
  * options before it sends a request.
  */
-import { afterEach, describe, expect, it, vi } from "vitest";
+import { describe, expect, it } from "vitest";
 import {
   clientOptions,
   type ElectOptions,
@@ -13,37 +13,81 @@ import {
   permitOptions,
 } from "../../../../src/clients/typescript/acquire/options.ts";
 import { createHoldfast, type Holdfast, type HoldfastOptions } from "../../../../src/index.ts";
+import { VirtualCluster } from "../../../../src/testing/cluster.ts";
 import { createTestCluster, type TestClusterOptions } from "../../../../src/testing.ts";
-
-afterEach(() => vi.restoreAllMocks());
 
 const untyped = (options: object): never => options as never;
 const work = () => undefined;
 
-describe("an unknown option", () => {
+describe("a call throws TypeError, without a request,", () => {
+  const daily = { schedule: "@daily", timeZone: "UTC" };
+
   it.each<[string, (holdfast: Holdfast) => unknown]>([
-    ["createHoldfast", () => createHoldfast(untyped({ url: "http://127.0.0.1:7400", ttl: 5 }))],
+    ["createHoldfast", () => createHoldfast(untyped({ endpoint: "http://127.0.0.1:1" }))],
+    ["createHoldfast, without a value", () => createHoldfast(untyped({ endpoint: undefined }))],
+    ["semaphore", (holdfast) => holdfast.semaphore("x", untyped({ size: 5 }))],
+    ["observe", (holdfast) => holdfast.observe("x", untyped({ every: 5 }))],
+    ["changes", (holdfast) => holdfast.changes("x", untyped({ after: 5 }))],
+    ["connect", () => new VirtualCluster({}).connect(untyped({ ttl: 5 }))],
+  ])("for an unknown option of %s", (_, use) => {
+    const holdfast = createHoldfast({ endpoints: "http://127.0.0.1:1", timeoutMs: 1 });
+
+    expect(() => use(holdfast)).toThrow(TypeError);
+  });
+
+  it.each<[string, (holdfast: Holdfast) => Promise<unknown>]>([
     ["lock", (holdfast) => holdfast.lock("x", untyped({ wait: 5 }))],
-    ["tryLock", (holdfast) => holdfast.tryLock("x", untyped({ wait: 5 }))],
+    ["tryLock", (holdfast) => holdfast.tryLock("x", untyped({ waitMs: 5 }))],
     ["withLock", (holdfast) => holdfast.withLock("x", untyped({ wait: 5 }), work)],
+    ["a lock in a list", (holdfast) => holdfast.lock([untyped({ lock: "x", shared: true })])],
+    ["a semaphore in a list", (holdfast) => holdfast.lock([untyped({ semaphore: "x", count: 4 })])],
     ["acquire", (holdfast) => holdfast.semaphore("x").acquire(untyped({ count: 5 }))],
-    ["tryAcquire", (holdfast) => holdfast.semaphore("x").tryAcquire(untyped({ count: 5 }))],
+    ["tryAcquire", (holdfast) => holdfast.semaphore("x").tryAcquire(untyped({ waitMs: 5 }))],
     ["withPermits", (holdfast) => holdfast.semaphore("x").withPermits(untyped({ count: 5 }), work)],
+    ["once", (holdfast) => holdfast.once("x", "key", untyped({ mode: "shared" }), work)],
+    ["a schedule", (holdfast) => holdfast.once("x", untyped({ ...daily, dueWithin: 5 }), work)],
+    ["a job's number", (holdfast) => holdfast.once("x", untyped({ newer: 1, rerun: true }), work)],
+    ["elect", (holdfast) => holdfast.elect("x", untyped({ ttlMs: 5 }), work)],
+    ["shutdown", (holdfast) => holdfast.shutdown(untyped({ timeout: 5 }))],
     ["request", (holdfast) => holdfast.locks.request("x", untyped({ available: true }), work)],
     ["query", (holdfast) => holdfast.locks.query(untyped({ name: "x" }))],
     ["createTestCluster", () => createTestCluster(untyped({ nodes: 5 }))],
-  ])("passed to %s causes one warning that lists the valid options", async (call, use) => {
-    const warning = vi.spyOn(process, "emitWarning").mockImplementation(() => undefined);
+    ["a test cluster's settings", () => createTestCluster({ settings: untyped({ ttlMs: 5 }) })],
+  ])("as a rejection, for an unknown option of %s", async (_, use) => {
     const holdfast = createHoldfast({ endpoints: "http://127.0.0.1:1", timeoutMs: 1 });
-    const used = async () => use(holdfast);
 
-    await Promise.allSettled([used(), used()]);
+    await expect(use(holdfast)).rejects.toThrow(TypeError);
+  });
 
-    const warnings = warning.mock.calls.map(([text]) => String(text));
-    const ofCall = warnings.filter((text) => text.startsWith(`${call}: unknown option`));
-    expect(ofCall).toHaveLength(new Set(ofCall).size);
-    expect(ofCall[0]).toMatch(/: unknown option \w+; valid options: \w+/);
-    await holdfast.close();
+  it("that lists the valid options, or the expected type, but no secret", () => {
+    const holdfast = createHoldfast();
+    const messages = [
+      () => holdfast.observe("x", untyped({ every: 5 })),
+      () => holdfast.observe("x", 5_000 as never),
+      () => holdfast.observe("x", untyped(AbortSignal.abort())),
+      () => createHoldfast(untyped({ timeoutMs: "5000" })),
+      () => createHoldfast({ timeoutMs: Number("5s") }),
+      () => createHoldfast(untyped({ onState: false })),
+      () => createHoldfast(untyped({ token: Buffer.from("hft_secret") })),
+    ].map((call) => {
+      try {
+        return call();
+      } catch (error) {
+        return String(error);
+      }
+    });
+
+    expect(messages).toMatchInlineSnapshot(`
+      [
+        "TypeError: observe: unknown option every; valid options: signal, everyMs",
+        "TypeError: observe: expected an options object (signal, everyMs), but got 5000",
+        "TypeError: observe: expected an options object (signal, everyMs), but got AbortSignal",
+        "TypeError: createHoldfast: timeoutMs must be of type number, but got string",
+        "TypeError: createHoldfast: timeoutMs must be of type number, but got NaN",
+        "TypeError: createHoldfast: onState must be of type function, but got false",
+        "TypeError: createHoldfast: token must be of type string or function, but got Uint8Array",
+      ]
+    `);
   });
 });
 
@@ -76,33 +120,10 @@ it("an option set to undefined counts as omitted, and type-checks under strict c
   ]);
 });
 
-it("a number in place of an options object causes a warning, since other libraries take a duration there", async () => {
-  const warning = vi.spyOn(process, "emitWarning").mockImplementation(() => undefined);
-  const holdfast = createHoldfast({ endpoints: "http://127.0.0.1:1", timeoutMs: 1 });
-
-  await holdfast.lock("x", 5_000 as never).catch(() => undefined);
-
-  expect(warning.mock.calls[0]?.[0]).toMatch(/^lock: expected an options object \(mode.*\), but got 5000$/);
-  await holdfast.close();
-});
-
-it.each<[string, object]>([
-  ['timeoutMs must be of type number, but got "5000"', { timeoutMs: "5000" }],
-  ["timeoutMs must be of type number, but got NaN", { timeoutMs: Number("5s") }],
-  ["onState must be of type function, but got false", { onState: false }],
-])("an option of the wrong type causes a warning: %s", async (message, options) => {
-  const warning = vi.spyOn(process, "emitWarning").mockImplementation(() => undefined);
-
-  await createHoldfast(untyped(options)).close();
-
-  expect(warning.mock.calls[0]?.[0]).toContain(message);
-});
-
-it.each([{}, new AbortController(), "stop"])(
+it.each([{}, new AbortController()])(
   "a `signal` option that is not an AbortSignal is rejected: %s",
   async (signal) => {
     const holdfast = createHoldfast({ endpoints: "http://127.0.0.1:1", timeoutMs: 1 });
-    vi.spyOn(process, "emitWarning").mockImplementation(() => undefined);
 
     // If an attempt had already started, its unhandled rejection would crash the process.
     for (const call of ["lock", "tryLock"] as const)
@@ -112,21 +133,6 @@ it.each([{}, new AbortController(), "stop"])(
     );
     await expect(holdfast.lock("x", untyped({ signal: null }))).rejects.toThrow(/no node is responding/);
     await holdfast.close();
-  },
-);
-
-it.each([Number(undefined), "soon"])(
-  "a timeoutMs of %s causes a warning and does not prevent locking",
-  async (timeoutMs) => {
-    vi.spyOn(process, "emitWarning").mockImplementation(() => undefined);
-    const cluster = await createTestCluster();
-    const holdfast = cluster.connect(untyped({ timeoutMs }));
-
-    const lock = await cluster.until(holdfast.lock("x"));
-
-    expect(lock.state).toBe("healthy");
-    cluster.partition(holdfast);
-    await expect(cluster.until(holdfast.health())).resolves.toMatchObject({ ok: false });
   },
 );
 
