@@ -12,7 +12,9 @@ import { BridgeLease } from "./lease.ts";
 import { parentOf } from "./paths.ts";
 import {
   type ConnectRequest,
+  type Deletion,
   decodeRequest,
+  encodeDeletions,
   encodeEvent,
   encodeHandshake,
   encodeResponse,
@@ -28,7 +30,16 @@ import {
 import { read } from "./reads.ts";
 import { RecipeLocks } from "./recipe-locks.ts";
 import type { ZNodeWatcher } from "./watches.ts";
-import { checkConnection, closeSession, moveSession, openSession, type Writer, write } from "./writes.ts";
+import {
+  checkConnection,
+  closeSession,
+  deleteAll,
+  deletionsMax,
+  moveSession,
+  openSession,
+  type Writer,
+  write,
+} from "./writes.ts";
 
 /** Beyond this, no more requests are read, which bounds the work that one client can queue. */
 const backlogBytesMax = 256 * 1_024;
@@ -165,6 +176,7 @@ export class ZooKeeperConnection implements ZNodeWatcher {
       if (this.#isStopped) return;
       if (request.kind === "close") return this.#closeSession(xid);
       if (request.kind === "unsupported") await this.#respond(xid, () => request.rejection);
+      else if (request.kind === "delete-all") await this.#deleteAll(xid, request.deletions);
       else await this.#read(xid, request, confirm, leftLock);
     }
     await responded;
@@ -178,6 +190,20 @@ export class ZooKeeperConnection implements ZNodeWatcher {
       canLinger,
     });
     return result.catch(onlyRejection);
+  }
+
+  /** Deviates: a transaction that needs several commits is not atomic. zkCli sends 1,000 deletions at a time. */
+  async #deleteAll(xid: number, deletions: readonly Deletion[]): Promise<void> {
+    const submit = (part: readonly Deletion[]) =>
+      this.#submit((draft) => deleteAll(draft, this.#writer, part)).catch(onlyRejection);
+    const failure = await submit(deletions);
+    for (let at = deletionsMax; failure === undefined && at < deletions.length; at += deletionsMax)
+      // An error response would claim that nothing was deleted, so close the connection instead.
+      if ((await submit(deletions.slice(at, at + deletionsMax))) !== undefined)
+        throw new Error(`a transaction failed after deleting ${at} of ${deletions.length} nodes`);
+    await this.#respond(xid, () =>
+      failure instanceof Rejection ? failure : encodeDeletions(deletions.length, failure),
+    );
   }
 
   #submit<Result>(change: (draft: Draft) => Result): Promise<Result> {

@@ -59,8 +59,13 @@ export class Draft {
 
   /** Must be the first call of a write that deletes a session's nodes, which starts a commit of its own. */
   ephemeralsOf(sessionId: number): readonly string[] {
-    if (this.#nodes.size > 0) throw new NeedsNextCommit();
+    this.checkUnchanged();
     return [...this.#tree.ephemeralsOf(sessionId)];
+  }
+
+  /** Defers a write that changes many nodes until it is the first of its commit. */
+  checkUnchanged(): void {
+    if (this.#nodes.size > 0) throw new NeedsNextCommit();
   }
 
   /** Starts a write that has passed its checks, and returns its zxid. `path` is the node that it changes. */

@@ -67,6 +67,17 @@ export type WriteRequest =
       readonly version: number;
     };
 
+export interface Deletion {
+  readonly path: string;
+  readonly version: number;
+}
+
+/** The operation that made a transaction fail. */
+export interface TransactionFailure {
+  readonly index: number;
+  readonly rejection: Rejection;
+}
+
 export interface SetWatchesRequest {
   readonly kind: "set-watches";
   /** The last zxid that the client has seen. */
@@ -89,6 +100,8 @@ export type ReadRequest =
 export type Request =
   | WriteRequest
   | ReadRequest
+  /** A transaction that only deletes, which is how clients delete a subtree. */
+  | { readonly kind: "delete-all"; readonly deletions: readonly Deletion[] }
   | { readonly kind: "ping" }
   | { readonly kind: "close" }
   | { readonly kind: "unsupported"; readonly rejection: Rejection };
@@ -149,6 +162,8 @@ function decodeOperation(opcode: number, reader: Reader): Request {
       return { kind: "ping" };
     case 12:
       return { kind: "get-children-and-stat", path: reader.string(), watch: reader.bool() };
+    case 14:
+      return decodeTransaction(reader);
     case 17:
       return { kind: "check-watches", path: reader.string(), type: reader.int() };
     case 18:
@@ -166,6 +181,26 @@ function decodeOperation(opcode: number, reader: Reader): Request {
 
 function unsupported(code: Rejection["code"], message: string): Request {
   return { kind: "unsupported", rejection: new Rejection(code, message) };
+}
+
+function decodeTransaction(reader: Reader): Request {
+  const deletions: Deletion[] = [];
+  for (;;) {
+    const [opcode, isDone] = [reader.int(), reader.bool(), reader.int()];
+    if (isDone && deletions.length > 0) return { kind: "delete-all", deletions };
+    if (isDone || opcode !== 2) return unsupported("unimplemented", "a transaction can only delete nodes");
+    deletions.push({ path: reader.string(), version: reader.int() });
+  }
+}
+
+/** After a failure, each earlier operation reports 0, and each later one `RuntimeInconsistency`. */
+export function encodeDeletions(count: number, failure: TransactionFailure | undefined): ResponseBody {
+  const results = Array.from({ length: count }, (_, i) => {
+    if (failure === undefined) return [int(2), bool(false), int(0)];
+    const code = i < failure.index ? 0 : i === failure.index ? errorCodes[failure.rejection.code] : -2;
+    return [int(-1), bool(false), int(code), int(code)];
+  });
+  return [...results.flat(), int(-1), bool(true), int(-1)];
 }
 
 function decodeCreate(reader: Reader, wantsStat: boolean): CreateRequest {

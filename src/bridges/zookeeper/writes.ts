@@ -9,9 +9,11 @@ import { string } from "./jute.ts";
 import { checkPathLength, isValidPath, parentOf } from "./paths.ts";
 import {
   type CreateRequest,
+  type Deletion,
   encodeStat,
   Rejection,
   type ResponseBody,
+  type TransactionFailure,
   type WriteRequest,
 } from "./protocol.ts";
 import { emptyNode, type ZNode } from "./records.ts";
@@ -58,6 +60,9 @@ function create(draft: Draft, writer: Writer, request: CreateRequest, nodesMax: 
   const { isEphemeral, isSequential, isContainer } = modeOf(request.flags);
   checkHasParent(request.path);
   if (!request.isOpen) throw new Rejection("invalidAcl", "ACLs other than world:anyone are not supported");
+  // Clients set a quota by creating nodes there. Nothing would enforce it.
+  if (`${request.path}/`.startsWith("/zookeeper/quota/"))
+    throw new Rejection("unimplemented", "quotas are not supported");
   const parent = existing(draft, parentOf(request.path));
   const pathWith = (number: number): string =>
     isSequential ? request.path + String(number).padStart(10, "0") : request.path;
@@ -103,14 +108,56 @@ function modeOf(flags: number): Readonly<Record<"isEphemeral" | "isSequential" |
 }
 
 function deleteNode(draft: Draft, path: string, version: number): ResponseBody {
-  checkHasParent(path);
-  if (path === "/") throw new Rejection("badArguments");
-  checkVersion(existing(draft, path), version);
-  if (draft.childCount(path) > 0) throw new Rejection("notEmpty");
+  checkDeletion(draft, { path, version });
 
   draft.begin(path);
   draft.delete(path);
   return [];
+}
+
+function checkDeletion(draft: Draft, { path, version }: Deletion, deletedChildren = 0): void {
+  checkHasParent(path);
+  if (path === "/") throw new Rejection("badArguments");
+  checkVersion(existing(draft, path), version);
+  if (draft.childCount(path) > deletedChildren) throw new Rejection("notEmpty");
+}
+
+/** The deletions that fit in one commit, even if each has its own parent with the longest path and data. */
+export const deletionsMax = 100;
+
+/**
+ * Checks all `deletions`, and applies the first `deletionsMax` under one zxid. Returns the first that fails,
+ * without having changed anything.
+ */
+export function deleteAll(
+  draft: Draft,
+  writer: Writer,
+  deletions: readonly Deletion[],
+): TransactionFailure | undefined {
+  checkConnection(draft, writer);
+  if (deletions.length > deletionsMax && deletions.some(({ version }) => version !== -1))
+    throw new Rejection(
+      "unimplemented",
+      `a transaction that checks versions can delete at most ${deletionsMax} nodes`,
+    );
+  draft.checkUnchanged();
+  const [deleted, deletedChildren] = [new Set<string>(), new Map<string, number>()];
+  for (const [index, deletion] of deletions.entries()) {
+    const { path } = deletion;
+    try {
+      if (deleted.has(path)) throw new Rejection("noNode");
+      checkDeletion(draft, deletion, deletedChildren.get(path));
+    } catch (rejection) {
+      if (rejection instanceof Rejection) return { index, rejection };
+      throw rejection;
+    }
+    deleted.add(path);
+    deletedChildren.set(parentOf(path), (deletedChildren.get(parentOf(path)) ?? 0) + 1);
+  }
+
+  draft.begin();
+  for (const { path } of deletions.slice(0, deletionsMax)) draft.delete(path);
+  return undefined;
 }
 
 function setData(draft: Draft, path: string, data: Buffer | undefined, version: number): ResponseBody {

@@ -41,6 +41,8 @@ export interface Reply {
   readonly listing?: readonly string[];
   readonly acl?: readonly string[];
   readonly stat?: Stat;
+  /** The error code of each delete in a transaction. */
+  readonly results?: readonly number[];
 }
 
 type Field = keyof Omit<Reply, "error">;
@@ -63,6 +65,7 @@ export const errors = {
   noNode: -101,
   noAuth: -102,
   badVersion: -103,
+  notEmpty: -111,
   invalidAcl: -114,
   sessionMoved: -118,
 } as const;
@@ -89,6 +92,14 @@ export const calls = {
     opcode: 2,
     body: [string(path), int(version)],
     fields: [],
+  }),
+  deleteAll: (paths: readonly string[], version = -1): Call => ({
+    opcode: 14,
+    body: [
+      ...paths.flatMap((path) => [int(2), bool(false), int(-1), string(path), int(version)]),
+      ...[int(-1), bool(true), int(-1)],
+    ],
+    fields: ["results"],
   }),
   setData: (path: string, data: Buffer | undefined, version = -1): Call => ({
     opcode: 5,
@@ -273,6 +284,14 @@ function sessionIdIn(reader: Reader): string {
 }
 
 const decoders: Readonly<Record<Field, (reader: Reader) => unknown>> = {
+  results(reader) {
+    const codes: number[] = [];
+    for (;;) {
+      const [opcode, isDone] = [reader.int(), reader.bool(), reader.int()];
+      if (isDone) return codes;
+      codes.push(opcode === -1 ? reader.int() : 0);
+    }
+  },
   path: (reader) => reader.string(),
   data: (reader) => reader.buffer()?.toString("latin1") ?? null,
   children: (reader) => reader.list(() => reader.string()).sort(),

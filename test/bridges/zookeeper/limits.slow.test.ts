@@ -81,7 +81,7 @@ describe("the ZooKeeper bridge", () => {
     const readiness = async () => (await fetch(`${url}/readyz`)).status;
     const client = await ZooKeeperClient.open(bridge.address);
     await client.call(calls.exists("/", true));
-    await client.call({ opcode: 14, body: [], fields: [] });
+    await client.call({ opcode: 7, body: [], fields: [] });
     await expect.poll(readiness).toBe(200);
     await expect.poll(() => send(bridge, "srvr")).toMatch(/^Zookeeper version: 3\.8.*\nMode: follower\n/s);
 

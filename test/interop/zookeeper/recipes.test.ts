@@ -2,10 +2,11 @@
  * Tests `holdfast bridge zookeeper` with the kazoo and Curator recipes. Each test program also runs against a
  * real ZooKeeper, and must print the same output.
  */
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { afterAll, beforeAll, expect, it, onTestFinished } from "vitest";
 import { createHoldfast } from "../../../src/index.ts";
 import { type Bridge, startBridge } from "../../bridges/zookeeper/bridges.ts";
+import { calls, errors, ZooKeeperClient } from "../../bridges/zookeeper/client.ts";
 import { endAll, type RunningProcess, startFile } from "../../cli/process.ts";
 import { Cluster } from "../../support/cluster.ts";
 import { root } from "../../support/root.ts";
@@ -161,4 +162,21 @@ it.skipIf(!python)("kazoo reads the bridge's version", async () => {
   const { stdout } = await startFile(python as string, ["-c", script, bridges[0]?.address ?? ""]).ended;
 
   expect(stdout).toBe("(3, 8, 0)\n");
+});
+
+it.skipIf(!hasZooKeeper)("zkCli deletes a large subtree, and fails to set a quota", async () => {
+  const [{ address }] = bridges as [Bridge];
+  const zkCli = (...args: readonly string[]) =>
+    startFile(join(dirname(find("zkServer.sh") ?? ""), "zkCli.sh"), ["-server", address, ...args]).ended;
+  const client = await ZooKeeperClient.open(address);
+  const paths = ["/kept", "/tree", "/tree/a", ...Array.from({ length: 1_200 }, (_, i) => `/tree/a/${i}`)];
+  await Promise.all(paths.map((path) => client.call(calls.create(path))));
+  await client.call(calls.close());
+
+  const results = await Promise.all([zkCli("deleteall", "/tree"), zkCli("setquota", "-N", "1", "/kept")]);
+
+  expect(results).toMatchObject([{ code: 0 }, { code: 1 }]);
+  const reader = await ZooKeeperClient.open(address);
+  expect((await reader.call(calls.exists("/tree"))).error).toBe(errors.noNode);
+  await reader.call(calls.close());
 });
