@@ -6,6 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { find } from "../interop/programs.ts";
 import { statusOf } from "../support/cluster.ts";
+import { blocksIn, readManual } from "../support/manual.ts";
 import { freePorts } from "../support/ports.ts";
 import { root } from "../support/root.ts";
 import type { Scene } from "./scene.ts";
@@ -20,18 +21,26 @@ export function documentedConfig(nodeUrls: readonly string[]): string {
   return block.replace(/10\.0\.0\.([123]):7400/g, (_, n) => new URL(nodeUrls[Number(n) - 1] ?? "").host);
 }
 
-/** Starts nginx and returns its URL. `config` is the content of the `http` block, with `listen 7400;`. */
+/** Like `documentedConfig`, with the `server` block for a secured cluster. Its files are in `directory`. */
+export function documentedSecuredConfig(nodeUrls: readonly string[], directory: string): string {
+  const [, server = ""] = blocksIn(readManual("operations/load-balancer.md"), "nginx");
+  return documentedConfig(nodeUrls).replace(/^server \{.*/ms, () =>
+    server.replaceAll("/etc/nginx/holdfast", directory),
+  );
+}
+
+/** Starts nginx and returns its URL. `config` is the content of the `http` block, with `listen 7400`. */
 export async function startNginx(scene: Pick<Scene, "defer" | "until">, config: string): Promise<string> {
   const [port] = await freePorts(1);
   const directory = mkdtempSync(join(tmpdir(), "holdfast-nginx-"));
   const paths = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"].map(
     (name) => `${name}_temp_path ${directory};`,
   );
-  if (!config.includes("listen 7400;")) throw new Error("the configuration must have `listen 7400;`");
+  if (!config.includes("listen 7400")) throw new Error("the configuration must have `listen 7400`");
   writeFileSync(
     join(directory, "nginx.conf"),
     `daemon off; master_process off; pid ${directory}/pid; error_log stderr emerg; events {}
-     http { access_log off; ${paths.join(" ")}\n${config.replace("listen 7400;", `listen 127.0.0.1:${port};`)}\n}`,
+     http { access_log off; ${paths.join(" ")}\n${config.replace("listen 7400", `listen 127.0.0.1:${port}`)}\n}`,
   );
   const child = spawn(nginx ?? "nginx", ["-c", join(directory, "nginx.conf"), "-p", directory]);
   const closed = once(child, "close");
@@ -47,5 +56,5 @@ export async function startNginx(scene: Pick<Scene, "defer" | "until">, config: 
     if (child.exitCode !== null) throw new Error(`nginx exited: ${stderr}`);
     return (await statusOf(`${url}/livez`)) !== undefined;
   });
-  return url;
+  return config.includes("listen 7400 ssl") ? url.replace("http:", "https:") : url;
 }
