@@ -1,6 +1,7 @@
 /** `holdfast/fencing`: fencing token checks for the resource that a lock protects. */
 export {
   createFenceGuard,
+  createMemoryFenceStore,
   FenceError,
   type FenceGuard,
   type FenceGuardOptions,

@@ -4,6 +4,7 @@
  * §6; Chubby §2.4). The guard needs only the fencing token, and never contacts the cluster.
  */
 import { parseSequencer } from "../api/sequencer.ts";
+import { checkOptions } from "../base/check-options.ts";
 import { createVerifier } from "./signature.ts";
 
 /** The highest fencing token seen for a lock name in each mode, or 0 if none has been seen. */
@@ -66,11 +67,8 @@ export interface FenceGuard {
 }
 
 export interface FenceGuardOptions {
-  /**
-   * Where the marks are stored. Default: in memory, which is safe only if the resource does not outlive the
-   * process.
-   */
-  readonly store?: FenceStore | undefined;
+  /** Where the marks are stored. Only one guard may use a store at a time. */
+  readonly store: FenceStore;
   /** If set, sequencers from clusters with a different ID are rejected. Default: any cluster is accepted. */
   readonly clusterId?: string | undefined;
   /**
@@ -80,9 +78,18 @@ export interface FenceGuardOptions {
   readonly keys?: string | undefined;
 }
 
-/** Creates a guard that rejects stale lock holders. */
-export function createFenceGuard(options: FenceGuardOptions = {}): FenceGuard {
-  const { store = createMemoryStore(), clusterId, keys } = options;
+/** Creates a guard that rejects stale lock holders. Throws TypeError without a store. */
+export function createFenceGuard(options: FenceGuardOptions): FenceGuard {
+  checkOptions("createFenceGuard", options ?? {}, {
+    store: ["object"],
+    clusterId: ["string"],
+    keys: ["string"],
+  });
+  if (typeof options?.store?.read !== "function" || typeof options.store.write !== "function")
+    throw new TypeError(
+      "createFenceGuard: a store is required. Pass { store: { read, write } } that is as durable as the resource, or { store: createMemoryFenceStore() } for a resource in this process's memory",
+    );
+  const { store, clusterId, keys } = options;
   const isSigned = keys === undefined ? undefined : createVerifier(keys);
   const uses = new Map<string, Promise<unknown>>();
   return {
@@ -167,7 +174,11 @@ function readPresented(
   return { fence: sequencer.fence, mode: sequencer.mode };
 }
 
-function createMemoryStore(): FenceStore {
+/**
+ * Creates a store for tests, and for a resource in this process's memory. Any other resource would accept stale
+ * holders after a restart. The store keeps an entry for every name that it has seen.
+ */
+export function createMemoryFenceStore(): FenceStore {
   const marks = new Map<string, FenceMarks>();
   return {
     read: async (name) => marks.get(name),

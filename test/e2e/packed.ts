@@ -32,10 +32,10 @@ export function releaseFolder(directory: string, ...flags: readonly string[]): s
 
 const esModule = `
   import { createHoldfast } from "holdfast";
-  import { createFenceGuard } from "holdfast/fencing";
+  import { createFenceGuard, createMemoryFenceStore } from "holdfast/fencing";
   import { createTestCluster } from "holdfast/testing";
   const holdfast = createHoldfast();
-  const guard = createFenceGuard();
+  const guard = createFenceGuard({ store: createMemoryFenceStore() });
   const result = await holdfast.withLock("package", (lock) => guard.use("package", lock.sequencer, () => "under the lock"));
   await holdfast.close();
   const cluster = await createTestCluster();

@@ -15,8 +15,8 @@ import { program, root } from "../support/root.ts";
 const guarded = `
   import { readFileSync } from "node:fs";
   import { createHoldfast } from "holdfast";
-  import { createFenceGuard } from "holdfast/fencing";
-  const guard = createFenceGuard({ keys: readFileSync("tls/sequencer.pub", "utf8") });
+  import { createFenceGuard, createMemoryFenceStore } from "holdfast/fencing";
+  const guard = createFenceGuard({ store: createMemoryFenceStore(), keys: readFileSync("tls/sequencer.pub", "utf8") });
   const holdfast = createHoldfast();
   await holdfast.withLock("app/db", async (lock) => {
     const signed = await guard.use("app/db", await lock.signedSequencer(), () => "in");

@@ -12,6 +12,7 @@ import { marksAfter } from "../../src/fencing/guard.ts";
 import { publicPartOf, sequencerKeyOf, signSequencer } from "../../src/fencing/signature.ts";
 import {
   createFenceGuard,
+  createMemoryFenceStore,
   FenceError,
   type FenceGuardOptions,
   type FenceMarks,
@@ -35,7 +36,7 @@ async function codeOf(use: Promise<unknown>): Promise<string> {
 
 describe("a fence guard", () => {
   it("accepts the current fencing token repeatedly and rejects older ones", async () => {
-    const guard = createFenceGuard();
+    const guard = createFenceGuard({ store: createMemoryFenceStore() });
     const act = (presented: Presented) => codeOf(guard.use("ledger", presented, () => undefined));
 
     expect([await act({ fence: 5 }), await act(sequencer(5)), await act({ fence: 7 })]).toEqual([
@@ -57,9 +58,13 @@ describe("a fence guard", () => {
     ["the sequencer of a semaphore", sequencer(9, { mode: "permits" }), "unordered"],
   ])("rejects %s without running the callback", async (_what, presented, code) => {
     let hasRun = false;
-    const use = createFenceGuard({ clusterId }).use("ledger", presented, () => {
-      hasRun = true;
-    });
+    const use = createFenceGuard({ store: createMemoryFenceStore(), clusterId }).use(
+      "ledger",
+      presented,
+      () => {
+        hasRun = true;
+      },
+    );
 
     expect([await codeOf(use), hasRun]).toEqual([code, false]);
   });
@@ -67,9 +72,9 @@ describe("a fence guard", () => {
   it("explains the expected argument when given a bare fencing token", async () => {
     const bare = 7 as unknown as Presented;
 
-    await expect(createFenceGuard().use("ledger", bare, () => undefined)).rejects.toThrow(
-      "ledger: expected lock.sequencer or { fence: lock.fence }, but got 7",
-    );
+    await expect(
+      createFenceGuard({ store: createMemoryFenceStore() }).use("ledger", bare, () => undefined),
+    ).rejects.toThrow("ledger: expected lock.sequencer or { fence: lock.fence }, but got 7");
   });
 
   it("requires a valid signature when configured with the cluster's keys", async () => {
@@ -77,7 +82,13 @@ describe("a fence guard", () => {
       sequencerKeyOf(createAuthority("c", validFor(1, new Date())).key),
     ) as [string, string];
     const act = (presented: Presented) =>
-      codeOf(createFenceGuard({ keys: publicPartOf(key) }).use("ledger", presented, () => undefined));
+      codeOf(
+        createFenceGuard({ store: createMemoryFenceStore(), keys: publicPartOf(key) }).use(
+          "ledger",
+          presented,
+          () => undefined,
+        ),
+      );
     const signed = signSequencer(sequencer(5), key);
     const [version, , ...signature] = signed.split(".");
     const forged = [version, sequencer(6).split(".")[1], ...signature].join(".");
@@ -92,11 +103,13 @@ describe("a fence guard", () => {
     ])
       expect([other, await act(other)]).toEqual([other, "malformed"]);
     expect(await act(undefined)).toBe("missing");
-    expect(() => createFenceGuard({ keys: "sequencer.pub" })).toThrow("no PEM public key");
+    expect(() => createFenceGuard({ store: createMemoryFenceStore(), keys: "sequencer.pub" })).toThrow(
+      "no PEM public key",
+    );
   });
 
   it("serializes operations on one lock, making the check and the operation atomic", async () => {
-    const guard = createFenceGuard();
+    const guard = createFenceGuard({ store: createMemoryFenceStore() });
     const log: string[] = [];
     const slow = guard.use("ledger", { fence: 1 }, async () => {
       await new Promise((resolve) => setTimeout(resolve, 20));
@@ -147,9 +160,9 @@ describe("a fenced HTTP handler", () => {
   /** Starts a server that passes each request to `handle` if the guard accepts it. */
   async function serve(
     handle: (response: ServerResponse) => unknown,
-    options: FenceGuardOptions = {},
+    options: Partial<FenceGuardOptions> = {},
   ): Promise<{ write(fence: number, signal?: AbortSignal): Promise<Response>; requestCount(): number }> {
-    const protect = fenced(createFenceGuard(options), "ledger");
+    const protect = fenced(createFenceGuard({ store: createMemoryFenceStore(), ...options }), "ledger");
     let received = 0;
     const server = createServer((request, response) => {
       received++;
@@ -229,10 +242,19 @@ describe("a fenced HTTP handler", () => {
   });
 });
 
+it.each([undefined, {}, { store: new Map() }, { store: createMemoryFenceStore(), key: "misspelled" }])(
+  "createFenceGuard throws TypeError for the options %j",
+  (options) => {
+    expect(() => createFenceGuard(options as never)).toThrow(TypeError);
+  },
+);
+
 it("the fencing SQL in docs/guides/fencing.md rejects a stale write within the same transaction", async () => {
   const { readFileSync } = await import("node:fs");
   const page = readFileSync(new URL("../../docs/guides/fencing.md", import.meta.url), "utf8");
-  const [table = "", mark = ""] = [...page.matchAll(/```sql\n([\s\S]*?)```/g)].map(([, text]) => text ?? "");
+  const [table = "", , mark = ""] = [...page.matchAll(/```sql\n([\s\S]*?)```/g)].map(
+    ([, text]) => text ?? "",
+  );
   const { Database } = await initSqlJs();
   const database = new Database();
   database.run(table);

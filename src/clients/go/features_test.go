@@ -300,7 +300,7 @@ func TestSecuredWithTLSConfigAndSignedSequencers(t *testing.T) {
 	useTLS(t)
 	ca, caErr := os.ReadFile(os.Getenv("HOLDFAST_CA"))
 	keys, keysErr := os.ReadFile(filepath.Join(filepath.Dir(os.Getenv("HOLDFAST_CA")), "sequencer.pub"))
-	guard, err := fencing.New(fencing.Options{Keys: keys})
+	guard, err := fencing.New(fencing.Options{Store: fencing.NewMemoryStore(), Keys: keys})
 	check(t, caErr, keysErr, err)
 	t.Setenv("HOLDFAST_CA", "")
 	roots := x509.NewCertPool()

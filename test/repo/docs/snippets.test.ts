@@ -10,11 +10,11 @@ const prelude = `
 import { readFileSync } from "node:fs";
 import * as library from "holdfast";
 import { createHoldfast } from "holdfast";
-import { createFenceGuard, fenced } from "holdfast/fencing";
+import { createFenceGuard, createMemoryFenceStore, fenced, type FenceStore } from "holdfast/fencing";
 import { Redis } from "ioredis";
 declare const holdfast: library.Holdfast, lock: library.Lock, term: library.Term, redis: Redis;
 declare const name: string, key: string, text: string, presented: string, work: () => void;
-declare const keys: any, Redlock: any, redlock: any;
+declare const store: FenceStore, keys: any, Redlock: any, redlock: any;
 type Option = keyof library.HoldfastOptions | keyof library.LockOptions;`;
 
 /** Returns the snippets that do not compile, with their errors. */

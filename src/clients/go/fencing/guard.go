@@ -5,6 +5,7 @@ package fencing
 import (
 	"context"
 	"crypto/ed25519"
+	"errors"
 	"fmt"
 	"sync"
 )
@@ -38,9 +39,9 @@ type Store interface {
 	Write(ctx context.Context, name string, marks Marks) error
 }
 
-// Options configures a Guard. All fields are optional.
+// Options configures a Guard.
 type Options struct {
-	// Store defaults to memory, which is safe only if the resource does not outlive the process.
+	// Store is required.
 	Store Store
 	// ClusterID rejects the sequencers of other clusters.
 	ClusterID string
@@ -58,12 +59,13 @@ type Guard struct {
 	inUse map[string]chan struct{} // Closed when the name's current use ends.
 }
 
-// New returns a guard. It fails only if Keys is invalid.
+// New returns a guard. It fails if Store is nil or Keys is invalid.
 func New(options Options) (guard *Guard, err error) {
-	guard = &Guard{store: options.Store, clusterID: options.ClusterID, inUse: map[string]chan struct{}{}}
-	if guard.store == nil {
-		guard.store = &memoryStore{}
+	if options.Store == nil {
+		return nil, errors.New("fencing: Options.Store is required: pass a Store that is as durable as the resource, " +
+			"or NewMemoryStore() for a resource in this process's memory")
 	}
+	guard = &Guard{store: options.Store, clusterID: options.ClusterID, inUse: map[string]chan struct{}{}}
 	if options.Keys != nil {
 		if guard.keys, err = parseKeys(options.Keys); err != nil {
 			return nil, err
@@ -158,6 +160,10 @@ func (g *Guard) leave(name string) {
 	close(g.inUse[name])
 	delete(g.inUse, name)
 }
+
+// NewMemoryStore returns a Store for tests, and for a resource in this process's memory. Any other resource would accept stale holders
+// after a restart. The store keeps an entry for every name that it has seen.
+func NewMemoryStore() Store { return &memoryStore{} }
 
 type memoryStore struct{ marks sync.Map }
 

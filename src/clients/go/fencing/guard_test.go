@@ -14,7 +14,7 @@ import (
 )
 
 func ExampleGuard_UseFence() {
-	guard, _ := fencing.New(fencing.Options{})
+	guard, _ := fencing.New(fencing.Options{Store: fencing.NewMemoryStore()})
 	write := func() error { return nil }
 	fmt.Println(guard.UseFence(context.Background(), "db", 8, write))
 	fmt.Println(errors.Is(guard.UseFence(context.Background(), "db", 7, write), fencing.ErrStale))
@@ -35,7 +35,7 @@ func TestHandlerRejectsStaleHolders(t *testing.T) {
 		return lock.Sequencer()
 	}
 	writer, reader1, reader2, next := grant("db"), grant("db", holdfast.Shared()), grant("db", holdfast.Shared()), grant("db")
-	guard, _ := fencing.New(fencing.Options{})
+	guard, _ := fencing.New(fencing.Options{Store: fencing.NewMemoryStore()})
 	accept := http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(204) })
 	handler := guard.Handler(func(*http.Request) string { return "db" }, accept)
 
@@ -51,5 +51,11 @@ func TestHandlerRejectsStaleHolders(t *testing.T) {
 		if handler.ServeHTTP(recorder, request); recorder.Code != step.status {
 			t.Errorf("step %d: status %d, want %d", i, recorder.Code, step.status)
 		}
+	}
+}
+
+func TestNewRequiresStore(t *testing.T) {
+	if guard, err := fencing.New(fencing.Options{}); guard != nil || err == nil {
+		t.Fatalf("got %v, %v", guard, err)
 	}
 }

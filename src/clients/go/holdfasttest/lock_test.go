@@ -12,7 +12,7 @@ import (
 
 func TestFakeLockWorksUntilItIsUnlocked(t *testing.T) {
 	lock, _ := holdfasttest.FakeLock("job", 7)
-	guard, _ := fencing.New(fencing.Options{})
+	guard, _ := fencing.New(fencing.Options{Store: fencing.NewMemoryStore()})
 	err := guard.Use(context.Background(), "job", lock.Sequencer(), func() error { return lock.Write("half") })
 	if err := errors.Join(err, lock.Unlock()); err != nil || lock.Note() != "half" || lock.Fence() != 7 || lock.Err() == nil {
 		t.Fatal(err, lock.Note(), lock.Fence(), lock.Err())

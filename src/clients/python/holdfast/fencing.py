@@ -31,15 +31,21 @@ class FenceError(HoldfastError):
 class FenceGuard:
     """Admits the current holder of a lock, and rejects earlier ones.
 
-    `store` maps a lock's name to the highest exclusive and shared fencing tokens seen. It must persist as
-    long as the resource, and each assignment must be durable. The default keeps them in memory. Only one
-    process may use a store. With `cluster_id`, sequencers of other clusters are rejected.
+    `store` is required. It maps a lock's name to the highest exclusive and shared fencing tokens seen. It
+    must persist as long as the resource, and each assignment must be durable, so a dict suits only a
+    resource in this process's memory. Only one process may use a store. With `cluster_id`, sequencers of
+    other clusters are rejected.
     """
 
     def __init__(
         self, store: MutableMapping[str, tuple[int, int]] | None = None, cluster_id: str | None = None
     ) -> None:
-        self._store = {} if store is None else store
+        if store is None:
+            raise TypeError(
+                "FenceGuard needs a store: pass a mapping that is as durable as the resource, "
+                "or {} for a resource in this process's memory"
+            )
+        self._store = store
         self._cluster_id = cluster_id
         self._mutex = threading.Lock()
         self._turns: weakref.WeakValueDictionary[str, threading.Semaphore] = weakref.WeakValueDictionary()

@@ -472,7 +472,7 @@ def test_fencing():
     ]:
         with raises(FenceError, code), FenceGuard(store).use(name, presented):
             pass
-    with raises(FenceError, "other-cluster"), FenceGuard(cluster_id="x").use(A, writer.sequencer):
+    with raises(FenceError, "other-cluster"), FenceGuard({}, cluster_id="x").use(A, writer.sequencer):
         pass
 
 

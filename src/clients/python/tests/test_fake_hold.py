@@ -10,7 +10,7 @@ pytestmark = pytest.mark.pure
 
 
 def test_works_until_it_is_released():
-    with FakeHold("job", 7) as hold, FenceGuard().use("job", hold.sequencer):
+    with FakeHold("job", 7) as hold, FenceGuard({}).use("job", hold.sequencer):
         hold.wrap(hold.write)("half")
     assert (hold.fence, hold.note, hold.lost.is_set()) == (7, "half", False)
     assert hold.job_key is None
@@ -26,3 +26,8 @@ def test_reports_a_loss_like_a_real_hold():
         with pytest.raises(LockLost):
             call()
     hold.release()
+
+
+def test_fence_guard_requires_a_store() -> None:
+    with pytest.raises(TypeError):
+        FenceGuard()

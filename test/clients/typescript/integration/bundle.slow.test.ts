@@ -9,7 +9,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { build } from "vite";
-import { afterAll, describe, expect, it, onTestFinished } from "vitest";
+import { afterAll, describe, expect, it, onTestFinished, vi } from "vitest";
 import type * as Fencing from "../../../../src/fencing.ts";
 import type * as Library from "../../../../src/index.ts";
 import type * as Testing from "../../../../src/testing.ts";
@@ -42,26 +42,31 @@ describe.each(["cjs", "esm"] as const)("the library bundled as %s", (format) => 
     return (await import(pathToFileURL(join(folder, `${entry}.mjs`)).href)) as T;
   }
 
-  it("acquires a lock over a WebSocket", async () => {
+  it("acquires a lock over a WebSocket, and reports that it has no renewal thread", async () => {
     const { createHoldfast } = await load<typeof Library>("index");
     const proxy = await ClientProxy.start([setup.server.url]);
     onTestFinished(() => proxy.close());
+    const warning = vi.spyOn(process, "emitWarning").mockImplementation(() => undefined);
+    onTestFinished(() => warning.mockRestore());
     const first = proxy.response(/^HTTP/);
     const holdfast = createHoldfast({ endpoints: [proxy.urlOf(setup.server.url)] });
 
     expect(await holdfast.withLock("bundled", ({ state }) => state)).toBe("healthy");
     expect(await first).toMatch(/^HTTP\/1.1 101/);
+    expect(warning.mock.calls).toEqual([[expect.any(String), "HoldfastWarning"]]);
 
     await holdfast.close();
   });
 
   it("provides a working fence guard and test cluster", async () => {
-    const { createFenceGuard } = await load<typeof Fencing>("fencing");
+    const { createFenceGuard, createMemoryFenceStore } = await load<typeof Fencing>("fencing");
     const { createTestCluster } = await load<typeof Testing>("testing");
     const cluster = await createTestCluster();
 
     const { fence } = await cluster.connect().lock("bundled");
 
-    expect(await createFenceGuard().use("bundled", { fence }, () => "used")).toBe("used");
+    expect(
+      await createFenceGuard({ store: createMemoryFenceStore() }).use("bundled", { fence }, () => "used"),
+    ).toBe("used");
   });
 });

@@ -14,6 +14,7 @@ import { type ServerFixture, startServer } from "../../../server/frontend/harnes
 import { readManual } from "../../../support/manual.ts";
 import { freePorts } from "../../../support/ports.ts";
 import { root } from "../../../support/root.ts";
+import { temporaryDirectory } from "../../../support/temporary-directory.ts";
 import { until } from "../../../support/wait.ts";
 
 const docs = new URL("../../../../docs/", import.meta.url);
@@ -62,6 +63,7 @@ const drivers: Readonly<Record<string, () => Promise<void>>> = {
   },
 };
 
+const ledger = temporaryDirectory();
 let port = 0;
 let server: ServerFixture;
 
@@ -69,11 +71,13 @@ beforeAll(async () => {
   server = await startServer({ http: { urlOf: () => undefined } });
   vi.stubEnv("HOLDFAST_ENDPOINTS", server.url);
   [port = 0] = await freePorts(1);
+  vi.stubEnv("LEDGER_DIR", ledger.path);
   vi.stubEnv("PORT", String(port));
 });
 
 afterAll(async () => {
   vi.unstubAllEnvs();
+  ledger.remove();
   await server.close();
 });
 

@@ -5,7 +5,7 @@
  */
 import { expect, it } from "vitest";
 import { createPrng, type Prng } from "../../../../src/base/prng.ts";
-import { createFenceGuard, FenceError } from "../../../../src/fencing.ts";
+import { createFenceGuard, createMemoryFenceStore, FenceError } from "../../../../src/fencing.ts";
 import type { Holdfast } from "../../../../src/index.ts";
 import { createTestCluster, type TestCluster } from "../../../../src/testing.ts";
 import { scaled } from "../../../support/scale.ts";
@@ -105,7 +105,7 @@ it.each(Object.entries(faults))(
 
 it("a stale write causes a lost update without fencing, and is rejected with fencing", async () => {
   const cluster = await createTestCluster();
-  const guard = createFenceGuard();
+  const guard = createFenceGuard({ store: createMemoryFenceStore() });
   const plain = { count: 0 };
   const fenced = { count: 0 };
   const [one, two] = [cluster.connect({ ttlMs }), cluster.connect({ ttlMs })];
