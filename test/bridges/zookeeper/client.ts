@@ -97,7 +97,9 @@ export const calls = {
     opcode: 14,
     body: [
       ...paths.flatMap((path) => [int(2), bool(false), int(-1), string(path), int(version)]),
-      ...[int(-1), bool(true), int(-1)],
+      int(-1),
+      bool(true),
+      int(-1),
     ],
     fields: ["results"],
   }),
