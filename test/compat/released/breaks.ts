@@ -20,11 +20,24 @@ interface Break {
   readonly chart?: readonly string[];
   /** The examples that no longer compile, which `tsconfig.json` excludes. */
   readonly programs?: readonly string[];
-  /** The upgrade step as data: the recorded invocations of a command get these arguments. */
-  readonly arguments?: { readonly command: string; readonly added: readonly string[] };
+  /** The recorded fields that the CLI no longer prints. */
+  readonly output?: readonly string[];
+  /** The upgrade step as data: the recorded invocations of these commands get these arguments. */
+  readonly arguments?: { readonly commands: readonly string[]; readonly added: readonly string[] };
 }
 
-const listed = [] as const satisfies readonly Break[];
+const listed = [
+  {
+    step: "Pass `--ttl` to `holdfast acquire`",
+    arguments: { commands: ["acquire", "session create"], added: ["--ttl", "15s"] },
+  },
+  { step: "no longer prints its session ID", output: ["unrenewed: sessionId string"] },
+  {
+    step: "A fencing guard needs a store",
+    types: ["holdfast/fencing.createFenceGuard.(0)", "holdfast/fencing.createFenceGuard.(0).store"],
+    programs: ["guarded-server.ts"],
+  },
+] as const satisfies readonly Break[];
 
 export const breaks: readonly Break[] = listed;
 
@@ -45,7 +58,7 @@ export function listedBreaks(kind: Exclude<keyof Break, "step" | "arguments">): 
 /** Returns a recorded command line after the upgrade steps. */
 export function upgraded(words: readonly string[]): readonly string[] {
   const added = breaks.flatMap(({ arguments: step }) =>
-    step !== undefined && step.command === words[0] ? step.added : [],
+    step?.commands.some((command) => words.join(" ").startsWith(`${command} `)) === true ? step.added : [],
   );
   return [...words, ...added];
 }

@@ -6,7 +6,7 @@ import { readdirSync, readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { expect, test } from "vitest";
 import { freePorts } from "../../support/ports.ts";
-import { upgraded } from "./breaks.ts";
+import { listedBreaks, upgraded } from "./breaks.ts";
 import { type Used, use } from "./use.ts";
 
 const folders = readdirSync(new URL(".", import.meta.url), { withFileTypes: true });
@@ -32,7 +32,9 @@ test.each(releases)(
     expect(current.answers).toMatchObject(recorded.answers);
     const lost = recorded.commands.flatMap(({ words, exitCode, fields }, index) => {
       const output = current.commands[index];
-      const missing = fields.filter((field) => !output?.fields.includes(field));
+      const missing = fields.filter(
+        (field) => !output?.fields.includes(field) && !listedBreaks("output").includes(field),
+      );
       const exitCodeChange =
         output?.exitCode === exitCode ? [] : [`exit code ${exitCode}, now ${output?.exitCode}`];
       return [...exitCodeChange, ...missing].map((one) => `holdfast ${words.join(" ")}: ${one}`);
