@@ -71,7 +71,7 @@ export function serveRenewals(
 }
 
 function requestsTo({ clock, createHost, known }: ThreadState, task: RenewalTask): Requests {
-  const { configured: endpoints, clusterId, isAnonymous, lease, trust, hasSupplier, port } = task;
+  const { configured: endpoints, clusterId, lease, trust, hasSupplier, port } = task;
   const create = (token: ClientHost["token"]): Requests => {
     if (task.acceptedToken !== undefined) fallbackOf(token)?.accept(task.acceptedToken);
     const host = createHost({ ca: trust.ca, token });
@@ -79,7 +79,6 @@ function requestsTo({ clock, createHost, known }: ThreadState, task: RenewalTask
     const requests = createRequests({
       endpoints,
       clusterId,
-      isAnonymous,
       timeoutMs: lease.leaseMs,
       learnEveryMs,
       host,
