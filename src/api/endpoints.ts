@@ -22,10 +22,24 @@ export function endpointOf(text: string, url: URL): string {
   return (text.includes("://") ? url.origin : text.replace(/[/?#].*/, "").toLowerCase()) + prefix;
 }
 
-/** Default client addresses of `holdfast dev`. Used when no endpoint is configured. */
-export const localEndpoints: readonly string[] = [7400, 7401, 7402].map((port) => `http://127.0.0.1:${port}`);
+/**
+ * Returns the distinct URLs of these endpoints. `isSecured` means that the client has a CA or an access token, so
+ * that a missing scheme means HTTPS.
+ */
+export function endpointUrls(endpoints: readonly string[], isSecured: boolean): readonly string[] {
+  const withScheme = (host: string): string => new URL(`${isSecured ? "https" : "http"}://${host}`).origin;
+  return [
+    ...new Set(endpoints.map((each) => (each.includes("://") ? each : each.replace(/^[^/]*/, withScheme)))),
+  ];
+}
 
-/** Returns true if `holdfast dev` would listen at all of these addresses. */
+/**
+ * Default client addresses of `holdfast dev`. Used when no endpoint is configured. They have no scheme, so that an
+ * access token is never sent in plaintext to whatever listens there.
+ */
+export const localEndpoints: readonly string[] = [7400, 7401, 7402].map((port) => `127.0.0.1:${port}`);
+
+/** Returns true if `holdfast dev` would listen at all of these addresses, whatever their scheme. */
 export function areLocalEndpoints(endpoints: readonly string[]): boolean {
-  return endpoints.every((endpoint) => localEndpoints.includes(endpoint));
+  return endpoints.every((endpoint) => localEndpoints.includes(endpoint.replace(/^https?:\/\//, "")));
 }

@@ -83,9 +83,8 @@ export function createHttpClient(options: RequestsOptions, slow: () => void = ()
     plain: requests,
     /** The per-request timeout. */
     timeoutMs: options.timeoutMs,
-    /** The endpoints as another client or process should get them. `plain` has their URLs. */
     get endpoints(): readonly string[] {
-      return requests.endpoints.map((origin) => requests.portable(origin));
+      return requests.endpoints;
     },
     learnMembers: (): Promise<void> => requests.learnMembers(),
     request: async (request: ApiRequest): Promise<ApiResponse> => {

@@ -134,7 +134,7 @@ export function exportCredentialFiles({
 
 export const connection = grouped("Connection:", {
   "--endpoint <url>": [
-    "URL of a cluster node; repeatable (default: http://127.0.0.1:7400, then 7401 and 7402)",
+    "URL of a cluster node; repeatable (default: 127.0.0.1:7400, then 7401 and 7402)",
     (option) => option.argParser(collectEndpoints),
     env("HOLDFAST_ENDPOINTS"),
   ],

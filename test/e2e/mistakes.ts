@@ -900,8 +900,8 @@ const serving: readonly Mistake[] = [
     args: ["ls", "--endpoint", "https://$node", "--timeout", "3s"],
     code: 69,
     wrong: "does not use TLS",
-    where: "tried: https://$node",
-    remedy: "use http:// instead of https://",
+    where: "https://$node",
+    remedy: "use the endpoint http://$node",
   },
   {
     mistake: "a member's peer port as the endpoint",

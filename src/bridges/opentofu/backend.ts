@@ -57,8 +57,7 @@ export class Backend {
     if (operation.kind === "read") return this.#read(operation.name, operation.hasQuery);
     const as = holderPrefix + (operation.kind === "write" ? operation.runId : operation.info.ID);
     const { requests, timeoutMs } = this.#options;
-    const endpoints = requests.endpoints.map((origin) => requests.portable(origin));
-    const run = createHoldfast({ endpoints, timeoutMs, as, ttlMs });
+    const run = createHoldfast({ endpoints: requests.endpoints, timeoutMs, as, ttlMs });
     try {
       if (operation.kind === "write") await this.#write(run, as, operation.name, operation.state);
       else if (operation.kind === "lock") await this.#lock(run, operation.name, operation.info);

@@ -15,7 +15,7 @@ export interface TextReply {
 /** A node that takes longer is assumed to be unreachable. */
 const replyMsMax = 2_000;
 
-type Nodes = Pick<Requests, "origin" | "endpoints" | "isAnonymous">;
+type Nodes = Pick<Requests, "origin" | "endpoints">;
 
 export class RedisClient {
   readonly #nodes: Nodes;
@@ -37,7 +37,7 @@ export class RedisClient {
     await Promise.all([reloadCa(undefined), reloadToken(undefined)]);
     if (this.#preferred !== this.#nodes.origin) this.close();
     const socket = this.#socket ?? this.#connect();
-    const token = this.#nodes.isAnonymous ? undefined : tokenFor(undefined);
+    const token = tokenFor(undefined);
     if (token !== undefined && token !== this.#token) {
       // An open cluster rejects AUTH but accepts the command, so only the command's reply matters.
       const { isError } = await this.#send(socket, ["AUTH", token]);

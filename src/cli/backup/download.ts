@@ -26,7 +26,7 @@ const confirmTimeoutMs = 10_000;
 const retryPauseMs = 500;
 const redirectsMax = 5;
 
-type Cluster = Pick<HttpClient["plain"], "isAnonymous" | "clusterId">;
+type Cluster = Pick<HttpClient["plain"], "mayUse" | "clusterId">;
 
 /**
  * Passes backups to `receive`, until one arrives intact. Rejects with CliError. The client's timeout counts from the
@@ -67,7 +67,7 @@ async function tryEachEndpoint<Received>(
   for (const endpoint of cluster.endpoints) {
     try {
       const received = await receive(partsFrom(endpoint));
-      await confirmBackup(servedBy, cluster, output);
+      await confirmBackup(servedBy, output);
       return received;
     } catch (error) {
       if (error instanceof BackupError && error.kind !== "damaged") throw unusableFileFailure(error);
@@ -82,8 +82,8 @@ async function tryEachEndpoint<Received>(
 }
 
 /** Reports that the backup is stored, which is what the overdue alert tracks. Never rejects. */
-async function confirmBackup(base: string, { isAnonymous }: Cluster, output: Output): Promise<void> {
-  const options = { method: "POST", isAnonymous, signal: AbortSignal.timeout(confirmTimeoutMs) } as const;
+async function confirmBackup(base: string, output: Output): Promise<void> {
+  const options = { method: "POST", signal: AbortSignal.timeout(confirmTimeoutMs) } as const;
   const failure = await exchange(`${base}/v1/cluster:confirm-backup`, options).then(
     // A node before 0.5.0 lacks the route, and has already recorded the download.
     ({ status }) => (status === 200 || status === 404 ? undefined : `status ${status}`),
@@ -111,7 +111,7 @@ async function requestBackup(
   for (let redirects = 0; redirects <= redirectsMax; redirects++) {
     const url = `${base}/v1/cluster/backup${mode === "stale" ? "?consistency=stale" : ""}`;
     const { host, origin } = new URL(base);
-    const message = await openStream(url, cluster, mode === "proxied");
+    const message = await openStream(url, clusterId, mode === "proxied");
     // A backup's body is not JSON, so only its headers are classified.
     const isBackup = message.statusCode === 200;
     const received = isBackup
@@ -128,7 +128,8 @@ async function requestBackup(
     }
     if (result.kind === "redirect") {
       const timeoutMs = mode === "direct" ? probeTimeoutMs : lastProbeTimeoutMs;
-      if (await isReachable(result.origin, clusterId, timeoutMs)) [base, mode] = [result.origin, "direct"];
+      if (cluster.mayUse(result.origin) && (await isReachable(result.origin, clusterId, timeoutMs)))
+        [base, mode] = [result.origin, "direct"];
       else if (mode !== "stale") mode = mode === "direct" ? "proxied" : "stale";
       else
         throw downloadFailure(
@@ -166,7 +167,7 @@ function maybeWarnStale({ headers }: IncomingMessage, output: Output): void {
 /** Opens the backup stream, which fails if it stays idle for `idleMsMax`. */
 async function openStream(
   url: string,
-  { isAnonymous, clusterId }: Cluster,
+  clusterId: string | undefined,
   passOn: boolean,
 ): Promise<IncomingMessage> {
   const headers = {
@@ -176,9 +177,7 @@ async function openStream(
   };
   const timeout = new AbortController();
   const timer = setTimeout(() => timeout.abort(), snapshotTimeoutMs);
-  const opening = open(url, { signal: timeout.signal, isAnonymous, headers }).finally(() =>
-    clearTimeout(timer),
-  );
+  const opening = open(url, { signal: timeout.signal, headers }).finally(() => clearTimeout(timer));
   const message = await opening.catch((error: unknown) => {
     throw timeout.signal.aborted ? new Error("timed out waiting for a response") : error;
   });

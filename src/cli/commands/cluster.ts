@@ -20,9 +20,10 @@ import { properties, table } from "../output.ts";
 
 /** Prints the cluster status. Returns 69 if the cluster has no leader. */
 export async function status({ options, output }: Online): Promise<number> {
-  const response = await fetchLeaderView(connect(options));
+  const client = connect(options);
+  const response = await fetchLeaderView(client);
   const { name, clusterId, node, leader, term, revision, counts, members, memory } = response.body;
-  const isCounted = await hasCounts(response.body);
+  const isCounted = await hasCounts(client, response.body);
   const fields = {
     cluster: name,
     id: clusterId,
@@ -88,9 +89,9 @@ export async function fetchLeaderView(
   const first = mustSucceed<ClusterView>(await client.request(request));
   const { node, leader, members, clusterId } = first.body;
   const query = async (url: string | undefined, timeoutMs: number) => {
-    if (url === undefined) return undefined;
+    if (url === undefined || !client.plain.mayUse(url)) return undefined;
     const options = {
-      endpoints: [client.plain.portable(url)],
+      endpoints: [url],
       timeoutMs: Math.min(client.timeoutMs, timeoutMs),
       host: client.host,
       refusedRounds: 1,
@@ -158,11 +159,14 @@ const countsTimeoutMs = 1_000;
  * learns the commit index from a leader. Since it also rejects stale reads until then, a stale read serves as
  * the probe.
  */
-export async function hasCounts({ leader, revision, node, members }: ClusterView): Promise<boolean> {
+export async function hasCounts(
+  client: HttpClient,
+  { leader, revision, node, members }: ClusterView,
+): Promise<boolean> {
   if (leader !== undefined) return true;
   if (revision === 0) return false;
   const url = members.find(({ id }) => id === node)?.http;
-  if (url === undefined) return true;
+  if (url === undefined || !client.plain.mayUse(url)) return true;
   const signal = AbortSignal.timeout(countsTimeoutMs);
   const path = "/v1/oldest?consistency=stale&limit=1";
   return exchange(`${url}${path}`, { signal }).then(

@@ -5,7 +5,7 @@
  */
 
 import { join } from "node:path";
-import { localEndpoints } from "../../api/endpoints.ts";
+import { areLocalEndpoints } from "../../api/endpoints.ts";
 import { shellQuote } from "../../base/shell-quote.ts";
 import type { Invocation } from "../declare.ts";
 import type { startDemo } from "../dev/demo.ts";
@@ -226,7 +226,11 @@ export function nextCommands(program: string, endpoints: readonly string[], tls?
     tls === undefined
       ? ""
       : ` HOLDFAST_CA='${join(tls, "ca.crt")}' HOLDFAST_TOKEN_FILE='${join(tls, "admin.token")}'`;
-  const needsNoSetup = tls === undefined && endpoints.every((each) => localEndpoints.includes(each));
+  // With a CA or an access token in the environment, the default endpoints would mean HTTPS.
+  const isSecured = ["HOLDFAST_CA", "HOLDFAST_TOKEN", "HOLDFAST_TOKEN_FILE"].some(
+    (name) => process.env[name],
+  );
+  const needsNoSetup = tls === undefined && !isSecured && areLocalEndpoints(endpoints);
   return [
     "In another terminal, run a command under a lock. A second copy waits for the first:",
     ...(needsNoSetup ? [] : [`  export HOLDFAST_ENDPOINTS=${endpoints.join(",")}${files}`]),

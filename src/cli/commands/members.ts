@@ -312,7 +312,7 @@ async function nodeIdAt(address: HostPort, ms: number): Promise<string | undefin
   try {
     const signal = AbortSignal.timeout(ms);
     const url = `http://${formatAddress(address)}/livez`;
-    const { headers } = await exchange(url, { signal });
+    const { headers } = await exchange(url, { signal, isAnonymous: true });
     return headers["holdfast-node"]?.toString();
   } catch {
     return undefined;

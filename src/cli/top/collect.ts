@@ -61,10 +61,10 @@ export function createCollector(client: HttpClient, prefix: string | undefined):
   return async (signal) => {
     const { body: cluster } = await fetchLeaderView(client, signal);
     const [scrapes, contended, jobs, isCounted] = await Promise.all([
-      scrapeAll(cluster, client.plain.isAnonymous, signal),
+      scrapeAll(cluster, client, signal),
       contention({ client, prefix, signal }, cluster),
       collectJobs(client, prefix, signal),
-      hasCounts(cluster),
+      hasCounts(client, cluster),
     ]);
     signal?.throwIfAborted();
     const atMs = performance.now();
@@ -79,7 +79,7 @@ type Scrapes = ReadonlyMap<string, ScrapedMetrics>;
 
 async function scrapeAll(
   { members, clusterId }: ClusterView,
-  isAnonymous: boolean,
+  client: HttpClient,
   signal: AbortSignal | undefined,
 ): Promise<Scrapes> {
   const scrapes = new Map<string, ScrapedMetrics>();
@@ -93,7 +93,7 @@ async function scrapeAll(
     try {
       const { status, text } = await exchange(`${http}/metrics`, {
         signal: controller.signal,
-        isAnonymous,
+        isAnonymous: !client.plain.mayUse(http),
         headers,
       });
       if (status === 200) scrapes.set(id, new ScrapedMetrics(text));

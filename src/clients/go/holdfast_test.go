@@ -526,7 +526,7 @@ func TestAloneMistakes(t *testing.T) {
 		t.Error(err)
 	}
 	// What would always end the same ends after one round.
-	for url, want := range map[string]string{stranger.URL: "not a Holdfast node", strings.Replace(stranger.URL, "http:", "https:", 1): "speaks no TLS"} {
+	for url, want := range map[string]string{stranger.URL: "not a Holdfast node", strings.Replace(stranger.URL, "http:", "https:", 1): "does not use TLS"} {
 		ctx, cancel := context.WithTimeout(background, time.Minute)
 		_, err = newClient(t, Options{Endpoints: []string{url}, Timeout: time.Hour}).Lock(ctx, "a")
 		cancel()

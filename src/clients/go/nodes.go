@@ -10,14 +10,16 @@ import (
 	"time"
 )
 
-// devEndpoints are the nodes that `holdfast dev` starts.
-var devEndpoints = []string{"http://127.0.0.1:7400", "http://127.0.0.1:7401", "http://127.0.0.1:7402"}
+// devEndpoints are the nodes that `holdfast dev` starts. They have no scheme, so that an access token is never sent in plaintext to whatever
+// listens there.
+var devEndpoints = []string{"127.0.0.1:7400", "127.0.0.1:7401", "127.0.0.1:7402"}
 
 // nodes sends requests to the cluster. docs/internals/connections.md describes how its parts fit together.
 type nodes struct {
 	lastFailure atomic.Pointer[error] // Of any attempt, for a call that gives up while the session is opening.
 
 	transport
+	given      []string    // The configured endpoints.
 	hasNewNode atomic.Bool // A node has sent Holdfast-Cluster, and so is not older than 0.5.0.
 	timeout    time.Duration
 	hasTimeout bool // The caller set Options.Timeout, perhaps because the nodes start together with the application.
@@ -25,8 +27,6 @@ type nodes struct {
 	slots      map[lane]chan struct{}
 
 	mutex              sync.Mutex
-	given              []string
-	plain              []string // What replaces given if the cluster has no TLS. Nil if the client must not fall back.
 	table              addressTable
 	respondedAt        time.Time // Of the first response.
 	servedAt           time.Time // When a short request last completed.
@@ -61,27 +61,35 @@ func newNodes(options Options) (*nodes, error) {
 		endpoints = strings.Split(os.Getenv("HOLDFAST_ENDPOINTS"), ",")
 	}
 	isSecured := n.token != "" || n.tokenFunc != nil || n.roots != nil || options.TLS != nil
-	for _, each := range endpoints {
-		if each = strings.TrimSpace(each); each != "" {
-			address, err := endpointOf(each)
-			if err != nil {
-				return nil, err
-			}
-			n.plain = append(n.plain, address)
-			if isSecured && !strings.Contains(each, "://") {
-				address = "https" + strings.TrimPrefix(address, "http")
-			}
-			n.given = append(n.given, address)
-		}
-	}
-	if slices.ContainsFunc(n.plain, isTLS) || slices.Equal(n.plain, n.given) {
-		n.plain = nil
-	}
-	if len(n.given) == 0 {
-		n.given = slices.Clone(devEndpoints)
+	var err error
+	if n.given, err = endpointURLs(endpoints, isSecured); err != nil {
+		return nil, err
 	}
 	n.resetAddresses()
 	return n, nil
+}
+
+// endpointURLs returns the distinct URLs of these endpoints, or else of the default ones. If isSecured, a missing scheme means HTTPS.
+func endpointURLs(endpoints []string, isSecured bool) (urls []string, err error) {
+	for _, each := range endpoints {
+		if each = strings.TrimSpace(each); each == "" {
+			continue
+		}
+		url, err := endpointOf(each)
+		if err != nil {
+			return nil, err
+		}
+		if isSecured && !strings.Contains(each, "://") {
+			url = "https" + strings.TrimPrefix(url, "http")
+		}
+		if !slices.Contains(urls, url) {
+			urls = append(urls, url)
+		}
+	}
+	if len(urls) == 0 {
+		return endpointURLs(devEndpoints, isSecured)
+	}
+	return urls, nil
 }
 
 // resetAddresses leaves only the configured endpoints. The caller holds the mutex.
@@ -93,9 +101,10 @@ func (n *nodes) resetAddresses() {
 }
 
 func (n *nodes) areDevEndpoints() bool {
-	n.mutex.Lock()
-	defer n.mutex.Unlock()
-	return !slices.ContainsFunc(n.given, func(address string) bool { return !slices.Contains(devEndpoints, address) })
+	return !slices.ContainsFunc(n.given, func(url string) bool {
+		_, address, _ := strings.Cut(url, "://")
+		return !slices.Contains(devEndpoints, address)
+	})
 }
 
 // disconnect ends the background requests and closes the idle connections. Later requests still work.
@@ -105,18 +114,6 @@ func (n *nodes) disconnect() {
 	n.background, n.stopBackground = context.WithCancel(context.Background())
 	n.mutex.Unlock()
 	n.pool.CloseIdleConnections()
-}
-
-// fallBackToHTTP is called if an endpoint does not speak TLS, and returns true if those without a scheme now use HTTP. They get no token: a
-// cluster without TLS ignores it, and an impostor must not receive it.
-func (n *nodes) fallBackToHTTP() bool {
-	n.mutex.Lock()
-	defer n.mutex.Unlock()
-	if n.plain != nil && !n.isAnonymous.Swap(true) {
-		n.given = n.plain
-		n.resetAddresses()
-	}
-	return n.plain != nil
 }
 
 func isTLS(origin string) bool { return strings.HasPrefix(origin, "https:") }

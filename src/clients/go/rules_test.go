@@ -98,6 +98,13 @@ var rules = map[string]rule{
 		return object{"timeoutMs": defaultTimeout.Milliseconds(), "redirectsMax": redirectsMax}
 	}),
 
+	"addresses/endpoints": ruleOf(func(given struct {
+		Endpoints []string
+		IsSecured bool
+	}) object {
+		urls, _ := endpointURLs(given.Endpoints, given.IsSecured)
+		return object{"urls": urls}
+	}),
 	"addresses/table":  ruleOf(runTable),
 	"call-queue/queue": ruleOf(runQueue),
 

@@ -202,9 +202,6 @@ func (n *nodes) recordResponse(t *try, result response) {
 	if result.cluster != "" {
 		n.hasNewNode.Store(true)
 	}
-	if isTLS(a.url) {
-		n.plain = nil
-	}
 	if result.verdict != retryable && n.respondedAt.IsZero() {
 		n.respondedAt = time.Now()
 	}

@@ -3,7 +3,7 @@ import { randomBytes } from "node:crypto";
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { createServer } from "node:net";
 import { join } from "node:path";
-import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from "vitest";
+import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test, vi } from "vitest";
 import { nextCommands } from "../../../src/cli/commands/dev.ts";
 import { freeBase } from "../../support/ports.ts";
 import { program } from "../../support/root.ts";
@@ -357,6 +357,18 @@ describe("`holdfast dev` with one node", () => {
 
     expect(await waiter.ended).toMatchObject({ code: 130, stdout: "" });
     expect(json((await run(["show", "q", "-o", "json"], options)).stdout)).toMatchObject({ queueLength: 0 });
+  });
+
+  test("prints the default endpoints with their scheme if the environment has an access token", () => {
+    const exports = () =>
+      nextCommands(program, ["http://127.0.0.1:7400"]).filter((line) => /export/.test(line));
+    expect(exports()).toEqual([]);
+
+    vi.stubEnv("HOLDFAST_TOKEN", "hft_leftover");
+    const lines = exports();
+    vi.unstubAllEnvs();
+
+    expect(lines).toEqual(["  export HOLDFAST_ENDPOINTS=http://127.0.0.1:7400"]);
   });
 
   test("prints an example command that works as pasted", async () => {

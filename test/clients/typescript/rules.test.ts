@@ -2,6 +2,7 @@
 import { readdirSync, readFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import { describe, expect, it } from "vitest";
+import { endpointUrls, localEndpoints } from "../../../src/api/endpoints.ts";
 import { CallQueue, type QueuedCall } from "../../../src/clients/typescript/acquire/call-queue.ts";
 import { holdPolicyOf } from "../../../src/clients/typescript/acquire/hold-policy.ts";
 import { hasTermFailed } from "../../../src/clients/typescript/elections.ts";
@@ -195,6 +196,15 @@ const rules: Readonly<Record<string, (given: never) => object>> = {
     return { chosen, places: queue.places };
   },
 
+  "addresses/endpoints": ({
+    endpoints = localEndpoints,
+    isSecured = false,
+  }: {
+    endpoints?: readonly string[];
+    isSecured?: boolean;
+  }) => ({
+    urls: endpointUrls(endpoints, isSecured),
+  }),
   "addresses/table"(given: { configured: string[]; discovered?: string[]; steps: TableStep[] }) {
     const [table, chosen, closed] = [new AddressTable(given.configured), [] as unknown[], [] as string[]];
     const all = (urls: string[] = []) => urls.map((url) => table.at(url));

@@ -7,7 +7,7 @@ import { Cluster, holdfast } from "../../support/cluster.ts";
 import { claimsAt, issuerConfig, Signer } from "../../support/jwt.ts";
 import { pause } from "../../support/wait.ts";
 import { type Driver, succeeded } from "../driver.ts";
-import { type Scenario, type Scene, shortTtlMs } from "../scene.ts";
+import type { Scenario, Scene } from "../scene.ts";
 
 const signer = new Signer("conformance");
 
@@ -170,20 +170,21 @@ export const credentials: readonly Scenario[] = [
     },
   },
   {
-    title: "uses a cluster without TLS through endpoints without a scheme, but sends it no token",
+    title: "fails at once with the remedy if it has a token, and its endpoints have no scheme and no TLS",
     needs: ["tls"],
     async run(scene) {
-      const environment = { HOLDFAST_TOKEN: "hft_secret" };
+      const [url = ""] = scene.cluster.urls;
+      const down = `http://${await scene.cluster.spareAddresses(1)}`;
       const { client, proxy } = await scene.client({
-        ttlMs: 2 * shortTtlMs,
-        environment,
+        nodeUrls: [url, down],
+        timeoutMs: 600_000,
+        environment: { HOLDFAST_TOKEN: "hft_secret" },
         spell: withoutScheme,
       });
 
-      const hold = await client.lock(scene.name("a"));
-      await proxy.response(/"leaseMs"/);
-      await client.release(hold);
+      const reply = await client.request(scene.name("a")).reply;
 
+      expect(reply).toMatchObject({ error: "other", message: expect.stringContaining(proxy.urlOf(url)) });
       expect(proxy.hasSeenToken, "a token in plaintext").toBe(false);
     },
   },
@@ -289,7 +290,7 @@ export const credentials: readonly Scenario[] = [
     async run(scene) {
       const tokenFile = join(scene.cluster.directory, scene.prefix.replace("/", ".token"));
       writeFileSync(tokenFile, "stall");
-      const { client } = await scene.client({ tokenFile, timeoutMs: 3_000, spell: withoutScheme });
+      const { client } = await scene.client({ tokenFile, timeoutMs: 3_000 });
 
       expect((await client.request(scene.name("a")).reply).error).toBe("other");
 

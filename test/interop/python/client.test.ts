@@ -663,7 +663,7 @@ for url in ${JSON.stringify(urls)}:
     expect(await program.ended, program.output).toBe(0);
     for (const server of [plainHttp, nonHttp]) server.close();
     expect(program.output.split("\n")).toMatchObject([
-      expect.stringMatching(/speaks no TLS: write http/),
+      expect.stringMatching(/does not use TLS: use the endpoint http:/),
       expect.stringMatching(/does not speak HTTP/),
       expect.stringMatching(/no node is responding \(connection refused\)/),
       "",

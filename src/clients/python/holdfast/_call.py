@@ -18,7 +18,7 @@ from ._backoff import REDIRECTS_MAX, backoff_seconds, may_fail_fast
 from ._classify import Reply, Unusable, Verdict
 from ._concurrency import Job, run_in_thread, wait_in_slices
 from ._discovery import Discovery
-from ._endpoints import DEV_ENDPOINTS, explain_failure, lacks_tls, origin_of
+from ._endpoints import DEV_ENDPOINTS, are_dev_endpoints, explain_failure, lacks_tls, origin_of
 from ._errors import HoldfastError, Unavailable
 from ._failover import FailoverWatch
 from ._http import Request
@@ -65,6 +65,8 @@ class Call:
         self._tried: list[Address] = []
         self._pauses = self._redirects = 0
         self._permanently_failed: set[str] = set()
+        self._down: set[str] = set()  # The endpoints where nothing listens.
+        self._lack_of_tls = ""  # The failure of an endpoint that does not speak TLS.
         self._has_listener = False  # Some endpoint has done more than refuse the connection.
         self._code = "unavailable"
         self._failing_since = math.inf
@@ -130,8 +132,6 @@ class Call:
                 if self._resend is not None:
                     return self._await_resend(*self._resend)
                 self._is_in_doubt = True
-                if lacks_tls(error) and time.monotonic() < self._end and self._routing.transport.fall_back():
-                    continue
                 reason = self._record_error(address.url, error)
             candidates = self._routing.transport.table.candidates(self._request.is_keepalive)
             has_untried = any(each not in self._tried for each in candidates)
@@ -252,7 +252,12 @@ class Call:
 
     def _record_error(self, url: str, error: Exception) -> str:
         reason, is_permanent = explain_failure(url, error)
-        self._has_listener |= not isinstance(error, (ConnectionRefusedError, socket.gaierror))
+        if isinstance(error, (ConnectionRefusedError, socket.gaierror)):
+            self._down.add(url)
+            return self._lack_of_tls or reason
+        self._has_listener = True
+        if lacks_tls(error):
+            self._lack_of_tls = reason
         if is_permanent:
             self._permanently_failed.add(url)
             if isinstance(error, Unusable) and error.status >= 300:
@@ -266,15 +271,16 @@ class Call:
             list(dict.fromkeys([*endpoints.given, *endpoints.members])),
             not endpoints.has_responded,
         )
-        is_absent = may_fail_fast(
-            endpoints.given != DEV_ENDPOINTS, not is_new, self._routing.has_timeout, self._has_listener
-        )
+        is_default = len(endpoints.given) == len(DEV_ENDPOINTS) and are_dev_endpoints(endpoints.given)
+        is_absent = may_fail_fast(not is_default, not is_new, self._routing.has_timeout, self._has_listener)
         if (is_late and not self._has_listener) or (is_absent and time.monotonic() - self._begun > 2):
             text = f"no node is responding ({reason}); tried: {', '.join(known)}"
-            if set(known).issubset(DEV_ENDPOINTS):
+            if are_dev_endpoints(known):
                 text += ". Start a cluster with `holdfast dev`, or list its nodes in HOLDFAST_ENDPOINTS"
             raise Unavailable("unavailable", text)
-        if is_late or (is_new and self._permanently_failed.issuperset(known)):
+        # If the only nodes that listen lack TLS, those that are down are not worth waiting for.
+        futile = self._permanently_failed | (self._down if self._lack_of_tls else set())
+        if is_late or (is_new and futile.issuperset(known)):
             code = self._code if is_new else "unavailable"
             error = Unavailable if code == "unavailable" else HoldfastError
             raise error(code, f"no node completed the request: {reason}")

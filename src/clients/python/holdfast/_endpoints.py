@@ -12,7 +12,8 @@ from ._classify import Unusable
 from ._errors import HoldfastError, Json
 from ._http import Disconnected, NotHttp
 
-DEV_ENDPOINTS = [f"http://127.0.0.1:{port}" for port in (7400, 7401, 7402)]
+# They have no scheme, so that an access token is never sent in plaintext to whatever listens there.
+DEV_ENDPOINTS = [f"127.0.0.1:{port}" for port in (7400, 7401, 7402)]
 _EXPIRED_CODE = 10
 _NAME_MISMATCH_CODES = (62, 64)  # OpenSSL's verification errors for a host name and an IP address.
 
@@ -21,19 +22,20 @@ class Endpoints:
     """What a client knows of its addresses that stays true in the child of a fork."""
 
     def __init__(self, listed: list[str], is_secured: bool) -> None:
-        self.given = [parse_address(each, "https" if is_secured else "http") for each in listed]
+        scheme = "https" if is_secured else "http"
+        self.given = list(dict.fromkeys(parse_address(each, scheme) for each in listed))
         self.members: dict[str, str] = {}  # The node ID for each advertised address.
         self.has_responded = False
-        self.is_anonymous = False  # If true, no token may be sent.
-        plain = [parse_address(each) for each in listed]
-        may_fall_back = plain != self.given and not any(each.startswith("https:") for each in plain)
-        self.plain = plain if may_fall_back else None  # What replaces `given` if the cluster has no TLS.
 
     def adopt(self, members: list[Json]) -> None:
         """Ignores addresses without TLS if all given ones have it."""
         allows_plain = any(each.startswith("http:") for each in self.given)
         ids = {origin_of(each.get("http", "")): each["id"] for each in members}
         self.members = {url: ids[url] for url in ids if url and (allows_plain or url.startswith("https:"))}
+
+
+def are_dev_endpoints(urls: list[str]) -> bool:
+    return all(url.partition("://")[2] in DEV_ENDPOINTS for url in urls)
 
 
 def list_endpoints(endpoints: str | Iterable[str] | None) -> list[str]:
@@ -98,7 +100,11 @@ def explain_failure(origin: str, error: Exception) -> tuple[str, bool]:
             True,
         )
     if lacks_tls(error):
-        return f"{origin} speaks no TLS: write http:// instead of https://", True
+        return (
+            f"{origin} does not use TLS: use the endpoint {origin.replace('https:', 'http:', 1)}, "
+            "or unset the access token and CA, which imply https://",
+            True,
+        )
     if isinstance(error, Disconnected):
         return f"{origin} closed the connection without a response, as a node's `peer` port does", False
     if isinstance(error, NotHttp):

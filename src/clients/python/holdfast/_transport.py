@@ -47,17 +47,6 @@ class Transport:
         self.configuration_index, self.discover_at = 0, 0.0
         self._list_members()
 
-    def fall_back(self) -> bool:
-        """Switches the endpoints without a scheme to HTTP, if that is allowed.
-
-        They get no token: a cluster without TLS ignores it, and an impostor must not receive it.
-        """
-        endpoints, plain = self.endpoints, self.endpoints.plain
-        if plain is not None and endpoints.given is not plain:
-            endpoints.is_anonymous, endpoints.given = True, plain
-            self.reset_addresses()
-        return plain is not None
-
     def exchange(self, attempt: Try, cluster: Cluster | None, timeout: float, on_tick: Tick) -> Reply:
         """Raises unless a node of this cluster responded, or a gateway redirected."""
         address, cluster = attempt.address, cluster or self._identity.cluster
@@ -142,8 +131,6 @@ class Transport:
         address, request, now = attempt.address, attempt.request, time.monotonic()
         address.is_trusted, address.node = True, reply.headers["holdfast-node"]
         is_final, is_view = reply.verdict is Verdict.FINAL, bool(reply.body.get("members"))
-        if address.url.startswith("https:"):
-            self.endpoints.plain = None
         if reply.verdict is not Verdict.RETRYABLE:
             self.endpoints.has_responded, self.responded_at = True, min(self.responded_at, now)
         if not request.held:
@@ -197,7 +184,7 @@ class Transport:
                 raise HoldfastError("closed", "the request belongs to the parent process")
             tls = self.credentials.tls_for(base)
             headers = {"accept": "application/json", "holdfast-pass-on": "yes", **request.headers}
-            if token and not self.endpoints.is_anonymous:
+            if token:
                 headers["holdfast-token"] = token
             if cluster.id:
                 headers["holdfast-cluster"] = cluster.id

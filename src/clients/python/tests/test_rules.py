@@ -21,6 +21,7 @@ from holdfast._claims import Claim
 from holdfast._classify import classify
 from holdfast._clock import advance
 from holdfast._credentials import extract_certificates
+from holdfast._endpoints import DEV_ENDPOINTS, Endpoints
 from holdfast._hedges import hedge_seconds, next_hedge, retry_seconds
 from holdfast._http import Response
 from holdfast._lapse import RenewalHistory
@@ -162,6 +163,11 @@ def run_rotation(given):
 @rule("resends/limits")
 def run_resend_limits(given):
     return {"resendAfterMs": RESEND_AFTER_SECONDS * 1000, "openTriesMax": OPEN_TRIES_MAX}
+
+
+@rule("addresses/endpoints")
+def run_endpoints(given):
+    return {"urls": Endpoints(given.get("endpoints", DEV_ENDPOINTS), given.get("isSecured", False)).given}
 
 
 @rule("addresses/table")

@@ -57,6 +57,8 @@ export class RequestFailures {
   isInDoubt = false;
   /** Origins that would fail the same way on every retry. */
   #permanentlyFailed: Set<string> | undefined;
+  /** Origins where nothing listens. */
+  #refused: Set<string> | undefined;
   /** The last failure of each kind. */
   readonly #last: Partial<Record<"response" | "unreachedLeader" | "permanent" | "complete", TryFailure>> = {};
 
@@ -87,11 +89,14 @@ export class RequestFailures {
     if (failure.isPermanent === true || ((kind === "foreign" || kind === "untrusted") && !hasResponded)) {
       this.#permanentlyFailed = new Set(this.#permanentlyFailed).add(origin);
       last.permanent = failure;
-    } else if (kind !== "refused") this.isAnyReached = true;
+    } else if (kind === "refused") this.#refused = new Set(this.#refused).add(origin);
+    else this.isAnyReached = true;
   }
 
+  /** If the only nodes that listen lack TLS, those that are down are not worth waiting for. */
   haveAllFailedPermanently(endpoints: readonly string[]): boolean {
-    return endpoints.every((origin) => this.#permanentlyFailed?.has(origin));
+    const down = this.#last.permanent?.lacksTls === true ? this.#refused : undefined;
+    return endpoints.every((origin) => this.#permanentlyFailed?.has(origin) || down?.has(origin));
   }
 
   /** Returns the most informative failure. A node's response is preferred to a connection error. */

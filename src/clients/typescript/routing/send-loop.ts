@@ -2,7 +2,7 @@
  * The send loop: retries one request until a response is definitive. Retries are idempotent, because every request
  * carries its own IDs.
  */
-import { localEndpoints } from "../../../api/endpoints.ts";
+import { areLocalEndpoints, localEndpoints } from "../../../api/endpoints.ts";
 import { sleep, untilAborted } from "../transport/abort.ts";
 import { lacksLeader, needsToken, type TryFailure, type TryResult } from "../transport/classify.ts";
 import { jitter } from "../transport/host.ts";
@@ -116,7 +116,6 @@ export class SendLoop {
         next = failure;
         continue;
       }
-      if (failure.lacksTls === true && time.leftMs > 0 && addresses.maybeDropTls()) continue;
       if (failure.reason === "requests") time.limitSpent(request.observer?.idleMs ?? Infinity);
       const pauseMs = attempt.isAbandoned ? 0 : this.pauseMsAfter(failure);
       failures.add(address.url, failure, { isCutShort, hasResponded: addresses.respondedAtMs !== undefined });
@@ -124,7 +123,8 @@ export class SendLoop {
       if (pauseMs >= time.leftMs || (!this.#isKeepAlive && (isPermanent || this.#isNothingListening()))) {
         if (fallback !== undefined) return fallback;
         const tried = new Set(this.tried.map(({ url }) => url));
-        throw failures.toError((isPermanent ? undefined : failures.mostInformative()) ?? failure, tried);
+        const isOwn = isPermanent && failure.kind !== "refused";
+        throw failures.toError((isOwn ? undefined : failures.mostInformative()) ?? failure, tried);
       }
       this.#redirects = 0;
       time.spend(pauseMs);
@@ -246,8 +246,8 @@ export class SendLoop {
     const { isAnyReached: hasListener, count } = this.#failures;
     // An explicit `refusedRounds` also applies to a cluster that is restarting, and to any endpoints.
     const hasResponded = addresses.respondedAtMs !== undefined && refusedRounds === undefined;
-    const hasEndpoints =
-      addresses.schemes.origins.join() !== localEndpoints.join() && refusedRounds === undefined;
+    const isDefault = addresses.given.length === localEndpoints.length && areLocalEndpoints(addresses.given);
+    const hasEndpoints = !isDefault && refusedRounds === undefined;
     const countMax = (refusedRounds ?? defaultRefusedRounds) * addresses.usable.length;
     return count >= countMax && mayFailFast({ hasEndpoints, hasResponded, hasTimeout, hasListener });
   }

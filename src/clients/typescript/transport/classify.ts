@@ -34,7 +34,7 @@ export interface TryFailure {
    * - `refused`: the connection was refused, or the host name did not resolve.
    * - `late`: the try timed out.
    * - `broken`: the connection failed.
-   * - `untrusted`: certificate verification failed.
+   * - `untrusted`: certificate verification failed, or the endpoint does not speak TLS.
    * - `responded`: a node or proxy returned a transient error, such as 503.
    * - `foreign`: the endpoint is not a node of this cluster.
    */
@@ -160,13 +160,12 @@ export function failureFromError(origin: string, error: HttpFailure, isLate: boo
   // error may be caused by a corrupted response from a node.
   if (code === "HPE_INVALID_CONSTANT")
     return { kind: "foreign", text: `${origin} does not speak HTTP`, ...none, isUnsent: true };
+  if (lacksTls(message)) {
+    const text = `${origin} does not use TLS: use the endpoint ${origin.replace("https:", "http:")}, or unset the access token and CA, which imply https://`;
+    return { kind: "untrusted", text, ...none, lacksTls: true };
+  }
   const kind = untrustedCodes.has(code) || code === "ERR_TLS_CERT_ALTNAME_INVALID" ? "untrusted" : "broken";
-  return {
-    kind,
-    text: formatConnectionError(origin, code, message),
-    ...none,
-    ...(lacksTls(message) && { lacksTls: true }),
-  };
+  return { kind, text: formatConnectionError(origin, code, message), ...none };
 }
 
 function lacksTls(message: string): boolean {
@@ -188,7 +187,6 @@ function formatConnectionError(origin: string, code: string, message: string): s
     return `the certificate of ${origin} is not trusted (${code}): set HOLDFAST_CA to the cluster's ca.crt, or write http:// if the cluster allows plain connections`;
   if (code === "ERR_TLS_CERT_ALTNAME_INVALID")
     return `the certificate of ${origin} does not match its host name (valid for ${message.replace(/^.*altnames: /, "").replace(/\s+/g, " ")}): use the node's address from the cluster file`;
-  if (lacksTls(message)) return `${origin} does not use TLS: use http:// instead of https://`;
   if (message === "socket hang up")
     return `${origin} closed the connection without responding: check that this is not the node's \`peer\` port`;
   if (code.startsWith("HPE_")) return `${origin} sent an invalid HTTP response: ${message}`;

@@ -85,6 +85,17 @@ export function tokenFor(given: string | TokenSource | undefined): string | unde
   return newest && (fallbackOf(given)?.choose(newest) ?? newest);
 }
 
+/** Returns true if the options or the environment give a CA, an access token or a token function. */
+export function hasCredentials({
+  ca,
+  token,
+}: {
+  readonly ca?: string | undefined;
+  readonly token?: string | TokenSource | undefined;
+}): boolean {
+  return typeof token === "object" || (tokenFor(token) ?? caFor(ca)) !== undefined;
+}
+
 /**
  * Records the response to a request that carried `sent`, which `tokenFor(given)` had returned. Returns the
  * response for the caller.

@@ -16,8 +16,6 @@ export interface ClientHttpRequest {
   readonly unreached?: (() => void) | undefined;
   /** The part of the URL before the API path: an origin, and possibly a prefix. Default: the URL's origin. */
   readonly base?: string;
-  /** If true, no token is sent. */
-  readonly isAnonymous?: boolean;
   /** Set for a keepalive: the time that its lease had left when it was first sent. */
   readonly leaseLeftMs?: number | undefined;
   /** Default: `GET`. */

@@ -26,6 +26,8 @@ type OpenOptions = ClientHttpRequest & {
   readonly ca?: string | undefined;
   /** Default: HOLDFAST_TOKEN, or else the contents of the file at HOLDFAST_TOKEN_FILE. */
   readonly token?: string | TokenSource | undefined;
+  /** If true, no token is sent. */
+  readonly isAnonymous?: boolean;
 };
 
 /**

@@ -40,7 +40,6 @@ interface PendingRequest {
 
 interface ConnectionParts {
   readonly clusterId: string | undefined;
-  readonly isAnonymous: boolean;
   readonly isKeepAlive: boolean;
   sendOverHttp(url: string, request: ClientHttpRequest): Promise<ClientHttpResponse>;
   opened(): void;
@@ -226,7 +225,7 @@ export class Connection {
     const webSocket = new Client(url, frameProtocol, {
       ...(ca === undefined ? undefined : { ca }),
       headers: {
-        ...(token !== undefined && !this.#parts.isAnonymous && { "holdfast-token": token }),
+        ...(token !== undefined && { "holdfast-token": token }),
         [passOnHeader]: "yes",
         ...(this.#parts.clusterId !== undefined && { [clusterHeader]: this.#parts.clusterId }),
       },

@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, describe, expect, it, vi } from "vitest";
-import { localEndpoints } from "../../../../src/api/endpoints.ts";
+import { endpointUrls, localEndpoints } from "../../../../src/api/endpoints.ts";
 import { connect } from "../../../../src/cli/http-client.ts";
 import { createHoldfastOn } from "../../../../src/clients/typescript/holdfast.ts";
 import { failureOf as failureOfRequest } from "../../../../src/clients/typescript/protocol/claims.ts";
@@ -117,7 +117,7 @@ describe("when every endpoint refuses connections", () => {
     await vi.advanceTimersByTimeAsync(10_000);
 
     for (const error of await failed)
-      expect(error).toMatchObject({ tried: localEndpoints, isInDoubt: false });
+      expect(error).toMatchObject({ tried: endpointUrls(localEndpoints, false), isInDoubt: false });
   });
 
   it("a request with refusedRounds: 1 fails after one attempt per endpoint", async () => {

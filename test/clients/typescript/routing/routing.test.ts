@@ -85,20 +85,21 @@ async function after(ms: number, work: Promise<unknown>): Promise<unknown> {
   return Promise.race([settled, Promise.resolve().then(() => "pending")]);
 }
 
-it.each([
-  ["falls back to HTTP if it has never spoken TLS", false],
-  ["never falls back to HTTP once it has responded over TLS", true],
-])("an endpoint without a scheme %s", async (_, hasSpokenTls) => {
-  services = { "https://n1": node("leader", "a"), [n1]: node("leader", "a") };
+it("a client with a token keeps retrying over TLS if a node that has served it loses its certificate", async () => {
+  const secure = node("leader", "a");
+  services = { "https://n1": secure, [n1]: secure };
   const requests = client(["n1"], { host: { ...fakeTimeHost, exchange, token: "hft_a" } });
-  if (hasSpokenTls) await after(10, requests.request(listLocks));
+  await after(10, requests.request(listLocks));
   services["https://n1"] = () => {
     throw Object.assign(new Error("wrong version number"), { code: "EPROTO", isSent: false });
   };
 
-  await after(11_000, requests.request(listLocks));
+  const response = requests.request(listLocks);
+  await after(3_000, response);
+  services["https://n1"] = secure;
 
-  expect(sent.includes(`${n1}/v1/locks`)).toBe(!hasSpokenTls);
+  expect(await after(2_000, response)).toMatchObject({ status: 200 });
+  expect(new Set(sent)).toEqual(new Set(["https://n1/v1/locks"]));
 });
 
 async function requestTimes(count: number, requests: ReturnType<typeof client>): Promise<void> {

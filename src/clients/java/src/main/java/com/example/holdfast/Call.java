@@ -30,6 +30,8 @@ class Call {
   private final long timeoutMs;
   /** Endpoints that will always fail in the same way. */
   private final Set<String> permanentlyFailed = new HashSet<>();
+  /** Endpoints where nothing listens. */
+  private final Set<String> down = new HashSet<>();
   /** Its tries that may be in flight, including a batch. */
   private final List<Try> open = new ArrayList<>();
   /** The address for the next try, or null if the table chooses it. */
@@ -249,14 +251,17 @@ class Call {
     redirects = 0;
     boolean isPermanent;
     if (response.verdict == Verdict.NO_RESPONSE) {
-      failure = response.error();
-      isPermanent = Transport.isPermanent(failure);
+      isPermanent = Transport.isPermanent(response.error());
+      // A node that is down explains less than one without TLS.
+      failure = Transport.isRefused(response.error()) && Transport.isPlaintext(failure) ? failure : response.error();
     } else {
       String detail = response.code().isEmpty() ? "status " + response.status : response.body.string("detail");
       failure = new UnavailableException(origin + ": " + detail, null);
       isPermanent = Verdict.isPermanent(response);
     }
-    if (!Transport.isRefused(failure)) {
+    if (response.verdict == Verdict.NO_RESPONSE && Transport.isRefused(response.error())) {
+      down.add(origin);
+    } else {
       hasListener = true;
       cluster.lastFailure = failure;
       cluster.lastFailureAt = Clock.now();
@@ -277,13 +282,15 @@ class Call {
 
   /**
    * Detects a misconfiguration before any node has responded: all endpoints fail permanently, or nothing has listened
-   * at the default ones for two seconds and the application has set no timeout.
+   * at the default ones for two seconds and the application has set no timeout. If the only nodes that listen lack
+   * TLS, the others are not awaited.
    */
   private boolean isFutile() {
-    boolean hasEndpoints = !nodes.given.equals(Nodes.DEV_ENDPOINTS);
+    boolean hasEndpoints = nodes.given.size() != Nodes.DEV_ENDPOINTS.size() || !nodes.areDevEndpoints();
     boolean isAbsent = Backoff.mayFailFast(hasEndpoints, nodes.hasResponded(), cluster.hasOwnTimeout, hasListener)
         && Clock.now() - begun > 2_000;
-    return isAbsent || (!nodes.hasResponded() && permanentlyFailed.containsAll(nodes.given));
+    return isAbsent || !nodes.hasResponded() && nodes.given.stream()
+        .allMatch(url -> permanentlyFailed.contains(url) || down.contains(url) && Transport.isPlaintext(failure));
   }
 
   private void handleTimeout() {
@@ -307,7 +314,7 @@ class Call {
     String why = isPending() ? Response.silent(latest.address.url).error().getMessage() : "no node responded in time";
     if (failure != null) {
       String advice = "; start a cluster with `holdfast dev`, or list its nodes in HOLDFAST_ENDPOINTS";
-      why = failure.getMessage() + (hasListener || !Nodes.DEV_ENDPOINTS.containsAll(nodes.given) ? "" : advice);
+      why = failure.getMessage() + (hasListener || !nodes.areDevEndpoints() ? "" : advice);
     }
     Throwable cause = failure == null ? null : failure.getCause();
     finish(Response.unavailable("The Holdfast cluster is unavailable: " + why, cause));

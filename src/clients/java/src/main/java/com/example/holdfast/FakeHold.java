@@ -47,7 +47,7 @@ public final class FakeHold {
   private static Session createSession() {
     Threads threads = new Threads();
     Nodes nodes = new Nodes("fake.invalid:1", false);
-    Transport transport = new Transport(threads, nodes, new Token(null, null, threads), null);
+    Transport transport = new Transport(threads, new Token(null, null, threads), null);
     Cluster cluster = new Cluster(threads, nodes, transport, 0);
     Sessions client = new Sessions(cluster, Map.of(), new NamedHolder("test"), null);
     Session session = new Session(client, "test", Clock.now(), Json.of(Map.of("leaseMs", Long.MAX_VALUE / 2)));

@@ -242,7 +242,7 @@ public final class HoldfastBuilder {
     Token secret = tokenSupplier == null
         ? new Token(token, tokenFile, threads)
         : new Token(new TokenSupplier(tokenSupplier, threads, timeoutMs > 0 ? timeoutMs : Cluster.DEFAULT_TIMEOUT_MS));
-    Cluster cluster = new Cluster(threads, nodes, new Transport(threads, nodes, secret, tls), timeoutMs);
+    Cluster cluster = new Cluster(threads, nodes, new Transport(threads, secret, tls), timeoutMs);
     return new Holdfast(createAcquirer(cluster, named, ttlMs), named == null ? null : createAcquirer(cluster, null, 0));
   }
 

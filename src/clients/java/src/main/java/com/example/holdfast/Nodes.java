@@ -9,12 +9,14 @@ import java.util.Set;
 
 /** Tracks the cluster's members and their addresses. Confined to the loop. */
 final class Nodes {
-  /** The nodes that {@code holdfast dev} starts. */
-  static final List<String> DEV_ENDPOINTS =
-      List.of("http://127.0.0.1:7400", "http://127.0.0.1:7401", "http://127.0.0.1:7402");
+  /**
+   * The nodes that {@code holdfast dev} starts. They have no scheme, so that an access token is never sent in plaintext
+   * to whatever listens there.
+   */
+  static final List<String> DEV_ENDPOINTS = List.of("127.0.0.1:7400", "127.0.0.1:7401", "127.0.0.1:7402");
 
   /** The endpoints that the application configured. Each is an origin, and perhaps a path prefix. */
-  List<String> given;
+  final List<String> given;
   AddressTable table;
   /** The log index of the configuration that the known members came from. */
   long configurationIndex;
@@ -25,15 +27,9 @@ final class Nodes {
   /** A node has sent Holdfast-Cluster, and so is not older than 0.5.0. Safe on any thread. */
   volatile boolean hasNewNode;
 
-  /** The endpoints to use if the cluster has no TLS. Null once that is ruled out. */
-  private List<String> plainOrigins;
-  private boolean hasFallenBack;
-
   /** {@code isSecured} means that a token or a CA is configured, so that a missing scheme means HTTPS. */
   Nodes(String endpoints, boolean isSecured) {
     given = parse(endpoints, isSecured);
-    List<String> plain = parse(endpoints, false);
-    plainOrigins = plain.equals(given) || plain.stream().anyMatch(Nodes::isTls) ? null : plain;
     resetAddresses();
   }
 
@@ -72,22 +68,8 @@ final class Nodes {
     return respondedAt != Long.MAX_VALUE;
   }
 
-  /** A cluster without TLS ignores tokens, so an endpoint that only pretends to be one gains nothing. */
-  boolean allowsToken(String origin) {
-    return !hasFallenBack || isTls(origin);
-  }
-
-  /** Learns whether the cluster uses TLS. */
-  void recordExchange(String origin, Response response) {
-    if (response.status != 0 && isTls(origin)) {
-      plainOrigins = null;
-    } else if (response.status == 0 && plainOrigins != null && given.contains(origin)
-        && Transport.isPlaintext(response.error())) {
-      given = plainOrigins;
-      resetAddresses();
-      plainOrigins = null;
-      hasFallenBack = true;
-    }
+  boolean areDevEndpoints() {
+    return given.stream().allMatch(url -> DEV_ENDPOINTS.contains(url.substring(url.indexOf("://") + 3)));
   }
 
   /** Leaves only the configured endpoints. */

@@ -28,16 +28,14 @@ final class Transport {
   static final long ATTEMPT_MS = 6_000;
 
   private final Threads threads;
-  private final Nodes nodes;
   private final Token token;
   private final SSLContext tls;
   private final Map<String, ConnectionPool> pools = new HashMap<>();
   private final Set<Exchange> inFlight = new HashSet<>();
   private boolean isClosed;
 
-  Transport(Threads threads, Nodes nodes, Token token, SSLContext tls) {
+  Transport(Threads threads, Token token, SSLContext tls) {
     this.threads = threads;
-    this.nodes = nodes;
     this.token = token;
     this.tls = tls;
   }
@@ -55,17 +53,12 @@ final class Transport {
       inFlight.remove(exchange);
       exchange.cancel();
     });
-    boolean sendsToken = nodes.allowsToken(origin);
     String prefix = address.substring(origin.length());
     Token.Sender sender =
         secret -> decode(exchange.send(encode(pool.origin, prefix, request, clusterId, secret)));
     threads.workers.execute(() -> {
-      Response response =
-          exchange(exchange, pool.origin, () -> sendsToken ? token.send(request, sender) : sender.send(null));
-      threads.execute(() -> attempt.finish(() -> {
-        nodes.recordExchange(address, response);
-        then.accept(response);
-      }));
+      Response response = exchange(exchange, pool.origin, () -> token.send(request, sender));
+      threads.execute(() -> attempt.finish(() -> then.accept(response)));
     });
     if (!request.isRenewal) { // However slow, a keepalive is useful until the lease ends.
       long moreMs = Math.max(request.heldMs, request.isDiscovery ? ATTEMPT_MS : 0); // A query races the others.
@@ -195,7 +188,8 @@ final class Transport {
     } else if (e instanceof ProtocolException) {
       return origin + " is not a Holdfast node: " + e.getMessage();
     } else if (isPlaintext(e)) {
-      return origin + " does not use TLS; use http:// instead of https://";
+      return origin + " does not use TLS; use the endpoint http://" + origin.authority
+          + ", or unset the access token and CA, which imply https://";
     } else if (e instanceof UnknownHostException) {
       return "cannot resolve " + origin.host + "; check the name and DNS";
     } else if (isRefused(e)) {

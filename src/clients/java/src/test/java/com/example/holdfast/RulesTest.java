@@ -30,6 +30,7 @@ public final class RulesTest {
       rule("retries/backoff", RulesTest::backoff),
       rule("retries/permanent", given -> Map.of("isPermanent", Verdict.isPermanent(responseOf(given)))),
       rule("retries/limits", RulesTest::limits),
+      rule("addresses/endpoints", RulesTest::endpoints),
       rule("addresses/table", RulesTest::table),
       rule("call-queue/queue", RulesTest::queue),
       rule("names/encode", given -> Map.of("name", Names.of(given.string("text")))),
@@ -283,6 +284,15 @@ public final class RulesTest {
       }
     }
     return Collections.singletonMap("adopts", survey.successor(given.string("clusterId")));
+  }
+
+  private static Map<String, ?> endpoints(Json given) {
+    List<String> listed = given.has("endpoints") ? strings(given.list("endpoints")) : Nodes.DEV_ENDPOINTS;
+    return Map.of("urls", new Nodes(String.join(",", listed), given.isTrue("isSecured")).given);
+  }
+
+  private static List<String> strings(List<Json> list) {
+    return list.stream().map(Json::string).collect(Collectors.toList());
   }
 
   private static Map<String, ?> mixed(Json given) {
