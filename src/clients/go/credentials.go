@@ -94,6 +94,7 @@ func (t *transport) readCA() (err error) {
 
 var (
 	pemBlock   = regexp.MustCompile(`-----BEGIN ((?:TRUSTED |X509 )?CERTIFICATE)-----([^-]*)-----END ([A-Z0-9 ]+)-----`)
+	pemComment = regexp.MustCompile(`#[ \t]*-----BEGIN`) // A certificate on a single line, or one with only its first line commented out.
 	pemSpacing = regexp.MustCompile(`\\+[nr]|[ \t\n\v\f\r\x{a0}]`)
 	pemBase64  = regexp.MustCompile(`^[A-Za-z0-9+/=]+$`)
 )
@@ -101,7 +102,7 @@ var (
 // extractCertificates returns each certificate as a well-formed PEM block. It does not check that it is valid X.509.
 func extractCertificates(text string) []string {
 	certificates := []string{}
-	for _, block := range pemBlock.FindAllStringSubmatch(text, -1) {
+	for _, block := range pemBlock.FindAllStringSubmatch(pemComment.ReplaceAllString(text, "#"), -1) {
 		label, body := block[1], pemSpacing.ReplaceAllString(block[2], "")
 		// Dropping other characters too would trust a certificate that is commented out.
 		if label != block[3] || !pemBase64.MatchString(body) {

@@ -170,6 +170,22 @@ export const credentials: readonly Scenario[] = [
     },
   },
   {
+    title: "does not trust a CA that is commented out",
+    isCostly: true,
+    needs: ["tls"],
+    cluster: startSecuredCluster,
+    async run(scene) {
+      const [pem, file] = [readFileSync(caOf(scene), "utf8"), join(scene.cluster.directory, "retired.crt")];
+      for (const text of [pem.replace(/^(?=.)/gm, "# "), `# ${pem}`]) {
+        writeFileSync(file, text);
+
+        const started = scene.client({ environment: { HOLDFAST_CA: file }, spell: overTls });
+
+        await expect(started.then(({ client }) => client.lock(scene.name("a")))).rejects.toThrow("ca.crt");
+      }
+    },
+  },
+  {
     title: "fails at once with the remedy if it has a token, and its endpoints have no scheme and no TLS",
     needs: ["tls"],
     async run(scene) {

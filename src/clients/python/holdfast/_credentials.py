@@ -21,6 +21,8 @@ _LOAD_WAIT_SECONDS = 0.2  # How long a rejected keepalive waits for the token fi
 _FALLBACK_SECONDS = 30.0  # How long until a JWT that a node could not verify is tried again.
 _STALE = [-1]  # Matches no modification times, so the next check reads the files again.
 _BLOCK = re.compile(r"-----BEGIN ((?:TRUSTED |X509 )?CERTIFICATE)-----([^-]*)-----END \1-----")
+# A certificate on a single line, or one with only its first line commented out.
+_COMMENTED = re.compile(r"#[ \t]*-----BEGIN")
 _SPACING = re.compile(r"\\+[nr]|[ \t\n\v\f\r\xa0]")
 _BASE64 = re.compile(r"[A-Za-z0-9+/=]+")
 
@@ -209,7 +211,7 @@ def _trusting(text: str) -> ssl.SSLContext:
 def extract_certificates(text: str) -> list[str]:
     """Returns each certificate as a well-formed PEM block. Does not check that it is valid X.509."""
     certificates = []
-    for label, content in _BLOCK.findall(text):
+    for label, content in _BLOCK.findall(_COMMENTED.sub("#", text)):
         body = _SPACING.sub("", content)
         # Dropping other characters too would trust a certificate that is commented out.
         if _BASE64.fullmatch(body):

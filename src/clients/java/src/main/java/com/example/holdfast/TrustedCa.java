@@ -13,7 +13,6 @@ import java.security.cert.CertificateException;
 import java.security.cert.CertificateFactory;
 import java.security.cert.X509Certificate;
 import java.util.ArrayList;
-import java.util.Base64;
 import java.util.List;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
@@ -26,6 +25,8 @@ import javax.net.ssl.X509TrustManager;
 final class TrustedCa implements X509TrustManager {
   private static final Pattern PEM_BLOCK =
       Pattern.compile("-----BEGIN ((?:TRUSTED |X509 )?CERTIFICATE)-----([^-]*)-----END \\1-----");
+  /** A certificate on a single line, or one with only its first line commented out. */
+  private static final Pattern COMMENTED = Pattern.compile("#[ \\t]*-----BEGIN");
   private static final Pattern SPACING = Pattern.compile("\\\\+[nr]|[\\s\\xa0]");
   private static final Pattern BASE64 = Pattern.compile("[A-Za-z0-9+/=]+");
 
@@ -120,21 +121,13 @@ final class TrustedCa implements X509TrustManager {
         blocks.add(certificate.getBytes(UTF_8));
       }
     }
-    if (blocks.isEmpty()) {
-      // Only this library accepts stray characters in a block, such as quotes around each line.
-      for (Matcher block = PEM_BLOCK.matcher(text); block.find(); ) {
-        if (block.group(1).equals("CERTIFICATE")) {
-          blocks.add(Base64.getMimeDecoder().decode(block.group(2)));
-        }
-      }
-    }
     return blocks.isEmpty() ? List.of(content) : blocks;
   }
 
   /** Returns each certificate as a well-formed PEM block. Does not check that it is valid X.509. */
   static List<String> extractCertificates(String text) {
     List<String> certificates = new ArrayList<>();
-    for (Matcher block = PEM_BLOCK.matcher(text); block.find(); ) {
+    for (Matcher block = PEM_BLOCK.matcher(COMMENTED.matcher(text).replaceAll("#")); block.find(); ) {
       String label = block.group(1);
       String body = SPACING.matcher(block.group(2)).replaceAll("");
       // Dropping other characters too would trust a certificate that is commented out.
