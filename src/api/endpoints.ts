@@ -39,6 +39,11 @@ export function endpointUrls(endpoints: readonly string[], isSecured: boolean): 
  */
 export const localEndpoints: readonly string[] = [7400, 7401, 7402].map((port) => `127.0.0.1:${port}`);
 
+/** Returns true for the URLs of the default endpoints, also after `holdfast run` has passed them on. */
+export function areDefaultEndpoints(urls: readonly string[]): boolean {
+  return urls.length === localEndpoints.length && areLocalEndpoints(urls);
+}
+
 /** Returns true if `holdfast dev` would listen at all of these addresses, whatever their scheme. */
 export function areLocalEndpoints(endpoints: readonly string[]): boolean {
   return endpoints.every((endpoint) => localEndpoints.includes(endpoint.replace(/^https?:\/\//, "")));

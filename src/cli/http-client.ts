@@ -115,7 +115,7 @@ function unavailable(error: NoResponse): CliError {
     const detail = `${formatNoResponse(error)}\n${remedy}`.trimEnd();
     return new CliError({ exitCode: exitCodes.unavailable, code, detail });
   };
-  if (failure.code === "two-clusters" || failure.code === "wrong-cluster") return failed(failure.code);
+  if (kind === "foreign" && failure.code !== undefined) return failed(failure.code);
   if (kind === "foreign")
     return failed("not-holdfast", "Pass a node's `http` address with --endpoint or HOLDFAST_ENDPOINTS.");
   // These messages include their own remedy.

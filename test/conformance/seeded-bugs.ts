@@ -120,7 +120,7 @@ export const seededBugs: readonly SeededBug[] = [
   {
     name: "does not compare the endpoints' cluster IDs",
     file: "routing/requests.js",
-    change: ["origins.length < 2", "origins.length > 0"],
+    change: ["given.length < 2", "given.length > 0"],
     scenario: "two clusters",
     failure: /waiting for the rejection/,
     hangs: true,

@@ -51,21 +51,20 @@ func (n *nodes) maybeGrow(wanted int) {
 
 // connect opens the best matching address, unless another one is still within its time.
 func (n *nodes) connect(isUrgent bool, matches func(*address) bool) {
-	isBusy := func(a *address) bool { return a.query != nil && !a.query.isOver }
 	share := 1.0
 	if n.respondedAt.IsZero() { // Two of five nodes may hang, and two full waits would use up a new client's timeout.
 		share = 0.5
 	}
 	for _, a := range n.table.all {
 		switch {
-		case !isBusy(a) || a.state != stateUnused:
+		case !a.isQueried() || a.state != stateUnused:
 		case isUrgent && n.table.wasQuiet && time.Since(a.query.sent) >= slowAfter:
 			n.recordFailure(a, stateSilent, errNoResponse)
 		case !a.query.hasUsed(share):
 			return
 		}
 	}
-	if a := n.table.nextToOpen(time.Now(), isUrgent, func(a *address) bool { return !isBusy(a) && matches(a) }); a != nil {
+	if a := n.table.nextToOpen(time.Now(), isUrgent, func(a *address) bool { return !a.isQueried() && matches(a) }); a != nil {
 		n.query(a)
 	}
 }
@@ -79,8 +78,10 @@ func (n *nodes) queryUntrusted() {
 	}
 }
 
+func (a *address) isQueried() bool { return a.query != nil && !a.query.isOver }
+
 func (n *nodes) query(a *address) {
-	if a.query == nil || a.query.isOver {
+	if !a.isQueried() {
 		t, ctx := n.newQuery(a), n.background
 		a.query = t
 		go func() { _, _ = n.exchange(ctx, t, defaultTimeout) }()

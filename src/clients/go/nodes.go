@@ -100,8 +100,10 @@ func (n *nodes) resetAddresses() {
 	}
 }
 
-func (n *nodes) areDevEndpoints() bool {
-	return !slices.ContainsFunc(n.given, func(url string) bool {
+func areDefaultEndpoints(urls []string) bool { return len(urls) == len(devEndpoints) && areDevEndpoints(urls) }
+
+func areDevEndpoints(urls []string) bool {
+	return !slices.ContainsFunc(urls, func(url string) bool {
 		_, address, _ := strings.Cut(url, "://")
 		return !slices.Contains(devEndpoints, address)
 	})

@@ -265,6 +265,9 @@ var rules = map[string]rule{
 		}
 		return object{"adopts": nil}
 	}),
+	"clusters/majority": ruleOf(func(given struct{ Endpoints, Silent []string }) object {
+		return object{"hasMajority": hasMajority(given.Endpoints, given.Silent)}
+	}),
 	"clusters/mixed": ruleOf(func(given struct{ ClusterIDs []string }) object {
 		s := newSurvey()
 		for address, id := range given.ClusterIDs {

@@ -41,9 +41,6 @@ type session struct {
 
 // open opens a session, or joins that of a named holder.
 func (c *Client) open(ctx context.Context, ttl time.Duration, label string) (*session, error) {
-	if err := c.nodes.checkCluster(ctx); err != nil {
-		return nil, err
-	}
 	id := newID()
 	if c.isNamed() {
 		id = namedSessionID(c.options.As)
@@ -57,7 +54,11 @@ func (c *Client) open(ctx context.Context, ttl time.Duration, label string) (*se
 	}
 	for isResent := false; ; {
 		body["sessionId"] = id
-		sent, cluster := c.clock.now(), c.nodes.currentCluster()
+		cluster := c.nodes.currentCluster() // If the check sees another, the opening restarts.
+		if err := c.nodes.checkCluster(ctx); err != nil {
+			return nil, err
+		}
+		sent := c.clock.now()
 		opened, err := c.nodes.request(ctx, request{method: "POST", path: "/v1/sessions", body: body, cluster: cluster})
 		facts := openingFacts{elapsed: c.clock.now() - sent, isResent: isResent, isReplaced: cluster.ctx.Err() != nil, isNamed: c.isNamed()}
 		step := nextOpeningStep(opened, err, facts)

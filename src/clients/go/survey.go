@@ -1,5 +1,7 @@
 package holdfast
 
+import "slices"
+
 // confirmations is how many times in a row an endpoint must report another cluster. A load balancer may have stray backends.
 const confirmations = 16
 
@@ -8,11 +10,10 @@ type survey struct {
 	ids     map[string]string // The latest, by endpoint.
 	counts  map[string]int    // By endpoint.
 	seen    map[string]bool   // By cluster ID.
-	queried map[string]bool   // The endpoints whose first query has ended.
 }
 
 func newSurvey() *survey {
-	return &survey{ids: map[string]string{}, counts: map[string]int{}, seen: map[string]bool{}, queried: map[string]bool{}}
+	return &survey{ids: map[string]string{}, counts: map[string]int{}, seen: map[string]bool{}}
 }
 
 // record returns true if the endpoint must be queried again. currentID is empty while it is unknown.
@@ -30,6 +31,13 @@ func (s *survey) successor(currentID string) string {
 		}
 	}
 	return ""
+}
+
+// hasMajority reports whether the endpoints that are not silent decide the cluster. Any two such sets share an endpoint, so clients with the
+// same list cannot choose different clusters. Of the default endpoints, a single node has only one.
+func hasMajority(given, silent []string) bool {
+	margin := len(given) - 2*len(silent)
+	return margin > 0 || margin == 0 && !slices.Contains(silent, given[0]) || areDefaultEndpoints(given)
 }
 
 // mismatch returns an error if two endpoints report different clusters.

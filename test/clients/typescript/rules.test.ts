@@ -2,6 +2,7 @@
 import { readdirSync, readFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import { describe, expect, it } from "vitest";
+import { hasMajority } from "../../../src/clients/typescript/routing/cluster-id-check.ts";
 import { endpointUrls, localEndpoints } from "../../../src/api/endpoints.ts";
 import { CallQueue, type QueuedCall } from "../../../src/clients/typescript/acquire/call-queue.ts";
 import { holdPolicyOf } from "../../../src/clients/typescript/acquire/hold-policy.ts";
@@ -267,6 +268,9 @@ const rules: Readonly<Record<string, (given: never) => object>> = {
     }
     return { adopts: survey.successor ?? null };
   },
+  "clusters/majority": ({ endpoints, silent }: Record<"endpoints" | "silent", string[]>) => ({
+    hasMajority: hasMajority(endpoints, silent),
+  }),
   async "clusters/mixed"({ clusterIds }: { clusterIds: (string | null)[] }) {
     const endpoints = clusterIds.map((_, index) => `http://n${index}`);
     const exchange = async (url: string) => {

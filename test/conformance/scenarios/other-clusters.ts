@@ -1,6 +1,7 @@
 /** A lock from another cluster excludes no one, so a client changes clusters only where it was told to look. */
 import { expect } from "vitest";
 import { bodyOf } from "../../support/cluster.ts";
+import { pause } from "../../support/wait.ts";
 import { ClientProxy } from "../proxy.ts";
 import { type Scenario, type Scene, shortTtlMs, startCluster } from "../scene.ts";
 
@@ -12,18 +13,73 @@ async function startOther(scene: Scene): Promise<string> {
 
 export const otherClusters: readonly Scenario[] = [
   {
-    title: "takes no lock outside the cluster of its first endpoint, even if that is slow",
+    title: "takes no lock until a majority of its endpoints have responded, and names the silent ones",
+    needs: ["failover"],
+    async run(scene) {
+      const [url = ""] = scene.cluster.urls;
+      const [down = ""] = await scene.cluster.spareAddresses(1);
+      const { client } = await scene.client({ nodeUrls: [`http://${down}`, url], timeoutMs: 3_000 });
+
+      await scene.until("an error about the majority", async () => {
+        const { error, message } = await client.request(scene.name("a")).reply;
+        expect(error).toBe("other");
+        return String(message).includes(`no response from http://${down}`);
+      });
+
+      expect(await scene.operator.heldUnder(scene.prefix)).toEqual([]);
+    },
+  },
+  {
+    title: "waits for an endpoint that decides the majority, and rejects it if it is in another cluster",
     needs: ["failover"],
     async run(scene) {
       const other = await startOther(scene);
-      const slow = await ClientProxy.start([other]);
-      scene.defer(() => slow.close());
-      slow.responseDelayMs = 1_000;
-      const { client } = await scene.client({ nodeUrls: [slow.urlOf(other), ...scene.cluster.urls] });
+      const late = await ClientProxy.start([other]);
+      scene.defer(() => late.close());
+      late.isDown = true;
+      const { client } = await scene.client({ nodeUrls: [late.urlOf(other), ...scene.cluster.urls.slice(0, 1)] });
 
-      await client.request(scene.name("a")).reply;
+      const call = client.request(scene.name("a"));
+      await pause(1_500);
+      late.isDown = false;
 
+      expect(await call.reply).toMatchObject({ error: "other", message: expect.stringContaining("two clusters") });
       expect(await scene.operator.heldUnder(scene.prefix)).toEqual([]);
+    },
+  },
+  {
+    title: "needs no response from a minority of aliases, nor from the cluster's members",
+    needs: ["failover"],
+    async run(scene) {
+      const { urls } = scene.cluster;
+      const leader = (await scene.cluster.leader()).url;
+      const followers = urls.filter((url) => url !== leader);
+      const down = `http://${await scene.cluster.spareAddresses(1)}`;
+      const alias = (url: string): string => url.replace("127.0.0.1", "localhost");
+      const aliased = await scene.client({ nodeUrls: [down, leader, ...followers.slice(1)], spell: alias });
+      const advertised = await scene.client({ nodeUrls: [...followers, leader] });
+      advertised.proxy.divert(followers, down);
+
+      await Promise.all([aliased.client.lock(scene.name("a")), advertised.client.lock(scene.name("b"))]);
+    },
+  },
+  {
+    title: "takes no lock in a cluster that a minority of its endpoints lead to, after its own has gone",
+    needs: ["shutdown"],
+    async run(scene) {
+      const other = await startOther(scene);
+      const { urls } = scene.cluster;
+      const { client, proxy } = await scene.client({ timeoutMs: 3_000 });
+      await scene.warmUp(client);
+
+      proxy.divert(urls.slice(1), `http://${await scene.cluster.spareAddresses(1)}`);
+      proxy.divert(urls.slice(0, 1), other);
+
+      await scene.until("an error about the majority", async () => {
+        const { error, message } = await client.request(scene.name("a")).reply;
+        expect(error).toBe("other");
+        return String(message).includes("no response from");
+      });
     },
   },
   {

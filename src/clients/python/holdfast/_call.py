@@ -18,7 +18,7 @@ from ._backoff import REDIRECTS_MAX, backoff_seconds, may_fail_fast
 from ._classify import Reply, Unusable, Verdict
 from ._concurrency import Job, run_in_thread, wait_in_slices
 from ._discovery import Discovery
-from ._endpoints import DEV_ENDPOINTS, are_dev_endpoints, explain_failure, lacks_tls, origin_of
+from ._endpoints import are_default_endpoints, are_dev_endpoints, explain_failure, lacks_tls, origin_of
 from ._errors import HoldfastError, Unavailable
 from ._failover import FailoverWatch
 from ._http import Request
@@ -271,7 +271,7 @@ class Call:
             list(dict.fromkeys([*endpoints.given, *endpoints.members])),
             not endpoints.has_responded,
         )
-        is_default = len(endpoints.given) == len(DEV_ENDPOINTS) and are_dev_endpoints(endpoints.given)
+        is_default = are_default_endpoints(endpoints.given)
         is_absent = may_fail_fast(not is_default, not is_new, self._routing.has_timeout, self._has_listener)
         if (is_late and not self._has_listener) or (is_absent and time.monotonic() - self._begun > 2):
             text = f"no node is responding ({reason}); tried: {', '.join(known)}"

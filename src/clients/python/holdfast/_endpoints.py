@@ -38,6 +38,10 @@ def are_dev_endpoints(urls: list[str]) -> bool:
     return all(url.partition("://")[2] in DEV_ENDPOINTS for url in urls)
 
 
+def are_default_endpoints(urls: list[str]) -> bool:
+    return len(urls) == len(DEV_ENDPOINTS) and are_dev_endpoints(urls)
+
+
 def list_endpoints(endpoints: str | Iterable[str] | None) -> list[str]:
     given = endpoints or os.environ.get("HOLDFAST_ENDPOINTS") or DEV_ENDPOINTS
     listed = (

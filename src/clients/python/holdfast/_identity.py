@@ -10,13 +10,14 @@ from typing import Callable
 
 from ._concurrency import start_thread
 from ._endpoints import Endpoints
-from ._errors import HoldfastError
-from ._survey import Survey, describe_mismatch
+from ._errors import HoldfastError, Unavailable
+from ._survey import Survey, describe_mismatch, has_majority
 
 REPLACED = "the cluster was replaced, for example by a restore"
 
-# A dead endpoint must not delay the first lock for long. A later response still counts for the next.
+# How long to wait for endpoints that the majority does not need, so that a mixed list fails the first lock.
 _CHECK_SECONDS = 0.3
+_RETRY_SECONDS = 0.2
 _SURVEY_SECONDS_MAX = 10.0
 
 
@@ -27,6 +28,7 @@ class Cluster:
         self.id = cluster_id  # Empty until a node reports it.
         self.listeners: dict[Callable[[], None], None] = {}  # Called when the client adopts another cluster.
         self.is_reported = False  # Whether a node has sent the ID as a header, as nodes do since 0.5.0.
+        self.is_confirmed = False  # Whether a majority of the configured endpoints belong to it.
         self.replaced = threading.Lock()  # An atomic flag. It is never waited for.
 
 
@@ -44,23 +46,40 @@ class Identity:
     @property
     def needs_check(self) -> bool:
         """With endpoints of two clusters, two processes could hold the same lock, one in each."""
-        given = self._endpoints.given
-        return len(given) > 1 and any(each not in self._first_ids for each in given)
+        return len(self._endpoints.given) > 1 and not self.cluster.is_confirmed
 
-    def check(self, reported: str, vouched: list[str], is_first_overdue: Callable[[], bool]) -> None:
-        """Queries the endpoints, except those for which a node of the `reported` cluster has vouched."""
-        survey, given, deadline = Survey(), self._endpoints.given, time.monotonic() + _CHECK_SECONDS
+    def check(self, reported: str, vouched: list[str], members: list[str], timeout: float) -> None:
+        """Queries the endpoints until there is a majority or a mismatch.
+
+        A node of the `reported` cluster has listed the `members`, and `vouched` for those that need no query.
+        """
+        cluster, survey, given, begun = self.cluster, Survey(), self._endpoints.given, time.monotonic()
         for each in given:
             if reported and each in vouched:
                 self._record(survey, each, reported)
-        others = [each for each in given if each not in survey.ids]
-        for origin, thread in zip(others, self._survey(survey, others) if others else []):
-            thread.join(max(0, deadline - time.monotonic()))
-            # All clients with this list must agree with its first endpoint, wherever they start.
-            while origin == given[0] and origin not in survey.ids and thread.is_alive():
-                if is_first_overdue():
-                    break
-                thread.join(_CHECK_SECONDS / 10)
+        queries = self._survey(survey, [each for each in given if each not in survey.ids])
+        if not set(given).issubset(members):
+            for thread in queries.values():
+                thread.join(max(0, begun + _CHECK_SECONDS - time.monotonic()))
+        while self.cluster is cluster:
+            ids = dict(survey.ids)
+            if self._mismatch is not None:
+                return
+            responded = () if describe_mismatch(ids) else ids
+            silent = [each for each in given if each not in members and each not in responded]
+            if has_majority(given, silent):
+                cluster.is_confirmed = True
+                return
+            if time.monotonic() >= begun + timeout:
+                raise Unavailable(
+                    "unavailable",
+                    f"too few endpoints responded to identify the cluster; no response from "
+                    f"{', '.join(silent)}: restore them or remove them from the endpoints, or list the "
+                    "members by their advertised addresses",
+                )
+            idle = [each for each in silent if each in queries and not queries[each].is_alive()]
+            queries.update(self._survey(survey, idle))
+            time.sleep(_RETRY_SECONDS)
 
     def check_not_mixed(self) -> None:
         mismatch = self._mismatch
@@ -74,7 +93,7 @@ class Identity:
             with contextlib.suppress(RuntimeError):  # The interpreter is exiting, or is out of threads.
                 self._survey(Survey(), self._endpoints.given)
 
-    def _survey(self, survey: Survey, origins: list[str]) -> list[threading.Thread]:
+    def _survey(self, survey: Survey, origins: list[str]) -> dict[str, threading.Thread]:
         """Requests these endpoints' cluster IDs, and adopts a new one that all reports have."""
         cluster, pending = self.cluster, set(origins)
 
@@ -92,8 +111,9 @@ class Identity:
                 self._maybe_adopt(cluster, survey)
                 self._surveying_until = 0
 
-        self._surveying_until = time.monotonic() + _SURVEY_SECONDS_MAX
-        return [start_thread(functools.partial(query, each), "check") for each in origins]
+        if origins:
+            self._surveying_until = time.monotonic() + _SURVEY_SECONDS_MAX
+        return {each: start_thread(functools.partial(query, each), "check") for each in origins}
 
     def _record(self, survey: Survey, origin: str, reported: str) -> bool:
         self._first_ids.setdefault(origin, reported)

@@ -10,7 +10,6 @@ import queue
 import time
 from typing import Any, Callable, Iterable
 
-from ._addresses import State
 from ._backoff import DEFAULT_TIMEOUT_SECONDS
 from ._call import Call, Routing
 from ._classify import Reply
@@ -57,23 +56,17 @@ class Nodes:
         )
 
     def check_cluster(self) -> None:
-        """Connects to a random endpoint, and rejects endpoints of two clusters."""
+        """Connects to a random endpoint, and waits until a majority of the endpoints belong to its cluster."""
         transport = self._routing.get().transport
         if transport.responded_at == math.inf:
             table = transport.table
             table.all = dict(transport.random.sample(list(table.all.items()), len(table.all)))
         if self.identity.needs_check:
             url, view = self._call(DISCOVERY, None, None, None)
-            up = [each for each in view.body.get("members", []) if each.get("state") == "up"]
-            first = transport.table.at(self._endpoints.given[0])
-
-            def is_first_overdue() -> bool:
-                query = first.query
-                return first.state is State.SILENT or bool(query and not query.is_over and query.is_overdue)
-
-            members = [origin_of(each.get("http", "")) for each in up]
+            members = {origin_of(each.get("http", "")): each for each in view.body.get("members", [])}
+            up = [origin for origin, member in members.items() if member.get("state") == "up"]
             # Behind a port forward, a member's address may lead to another cluster from here.
-            self.identity.check(view.cluster_id, members if url in members else [url], is_first_overdue)
+            self.identity.check(view.cluster_id, up if url in up else [url], list(members), self._timeout)
         self.identity.check_not_mixed()
 
     def keep_alive(

@@ -93,7 +93,6 @@ class Runtime:
         submitted_at.set(queued_at)
         session = None
         try:
-            self._nodes.check_cluster()
             session = Session(self._nodes, self._fields, self._name, self._closed, self._states)
         finally:
             with self._mutex:

@@ -92,7 +92,9 @@ class Session:
     def _open(self, nodes: Nodes, fields: Json) -> tuple[float, Json]:
         is_resent = False
         while True:
-            sent, self.nodes = now(), SessionNodes(nodes)
+            self.nodes = SessionNodes(nodes)  # If the check sees another cluster, the opening restarts.
+            nodes.check_cluster()
+            sent = now()
             response = self.nodes.request("POST", "/v1/sessions", {**fields, "sessionId": self.id})
             step = next_opening_step(
                 response,

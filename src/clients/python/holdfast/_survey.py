@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from ._endpoints import are_default_endpoints
+
 # How many times in a row an endpoint must report another cluster. A load balancer may have stray backends.
 _CONFIRMATIONS = 16
 
@@ -24,6 +26,16 @@ class Survey:
         """Returns the cluster to adopt, once all queries have ended. All responses must agree on it."""
         is_new = len(self._seen) == 1 and current_id not in self._seen
         return next(iter(self._seen)) if is_new and max(self._counts.values()) >= _CONFIRMATIONS else None
+
+
+def has_majority(given: list[str], silent: list[str]) -> bool:
+    """Returns true if the endpoints that are not silent decide the cluster.
+
+    Any two such sets share an endpoint, so clients with the same list cannot choose different clusters. Of
+    the default endpoints, a single node has only one.
+    """
+    margin = len(given) - 2 * len(silent)
+    return margin > 0 or (margin == 0 and given[0] not in silent) or are_default_endpoints(given)
 
 
 def describe_mismatch(ids: dict[str, str]) -> str | None:

@@ -31,7 +31,7 @@ from holdfast._opening import next_opening_step
 from holdfast._outcomes import has_term_failed, outcome_of
 from holdfast._reports import REPORT_SECONDS, delivery_of, start_job_seconds
 from holdfast._resends import OPEN_TRIES_MAX, RESEND_AFTER_SECONDS, may_resend
-from holdfast._survey import Survey, describe_mismatch
+from holdfast._survey import Survey, describe_mismatch, has_majority
 
 pytestmark = pytest.mark.pure
 
@@ -274,6 +274,11 @@ def run_adoption(given):
             if not survey.record(str(index), reported, current_id):
                 break
     return {"adopts": survey.successor(current_id)}
+
+
+@rule("clusters/majority")
+def run_majority(given):
+    return {"hasMajority": has_majority(given["endpoints"], given["silent"])}
 
 
 @rule("clusters/mixed")

@@ -2,7 +2,7 @@
  * The send loop: retries one request until a response is definitive. Retries are idempotent, because every request
  * carries its own IDs.
  */
-import { areLocalEndpoints, localEndpoints } from "../../../api/endpoints.ts";
+import { areDefaultEndpoints } from "../../../api/endpoints.ts";
 import { sleep, untilAborted } from "../transport/abort.ts";
 import { lacksLeader, needsToken, type TryFailure, type TryResult } from "../transport/classify.ts";
 import { jitter } from "../transport/host.ts";
@@ -246,8 +246,7 @@ export class SendLoop {
     const { isAnyReached: hasListener, count } = this.#failures;
     // An explicit `refusedRounds` also applies to a cluster that is restarting, and to any endpoints.
     const hasResponded = addresses.respondedAtMs !== undefined && refusedRounds === undefined;
-    const isDefault = addresses.given.length === localEndpoints.length && areLocalEndpoints(addresses.given);
-    const hasEndpoints = !isDefault && refusedRounds === undefined;
+    const hasEndpoints = !areDefaultEndpoints(addresses.given) && refusedRounds === undefined;
     const countMax = (refusedRounds ?? defaultRefusedRounds) * addresses.usable.length;
     return count >= countMax && mayFailFast({ hasEndpoints, hasResponded, hasTimeout, hasListener });
   }

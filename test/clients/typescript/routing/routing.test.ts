@@ -1,6 +1,6 @@
 /** How requests treat load balancers, other services and other clusters, against scripted hosts on a fake clock. */
 import { afterEach, beforeEach, describe, expect, it, vi } from "vitest";
-import { endpointOf } from "../../../../src/api/endpoints.ts";
+import { endpointOf, localEndpoints } from "../../../../src/api/endpoints.ts";
 import { createClaims } from "../../../../src/clients/typescript/protocol/claims.ts";
 import { createRequests, type RequestsOptions } from "../../../../src/clients/typescript/routing/requests.ts";
 import { ClientSession } from "../../../../src/clients/typescript/session/session.ts";
@@ -100,6 +100,32 @@ it("a client with a token keeps retrying over TLS if a node that has served it l
 
   expect(await after(2_000, response)).toMatchObject({ status: 200 });
   expect(new Set(sent)).toEqual(new Set(["https://n1/v1/locks"]));
+});
+
+describe("before it opens a session, a client", () => {
+  const open = { method: "POST", path: "/v1/sessions" } as const;
+
+  it("does not wait for a silent member that it has by its advertised address", async () => {
+    services = { [n1]: node("leader", "a"), [n2]: silent };
+
+    expect(await after(10, client([n1, n2]).request(open))).toMatchObject({ status: 200 });
+  });
+
+  it("waits for the first of two aliases", async () => {
+    services = { [gateway]: node("leader", "a") };
+    const response = client(["http://alias", gateway]).request(open);
+
+    expect(await after(5_000, response)).toBe("pending");
+    expect(sent).toEqual([]);
+    services["http://alias"] = node("leader", "a");
+    expect(await after(1_000, response)).toMatchObject({ status: 200 });
+  });
+
+  it("accepts a single node at one of the default endpoints", async () => {
+    services = { "http://127.0.0.1:7401": node("leader", "a") };
+
+    expect(await after(1_000, client(localEndpoints).request(open))).toMatchObject({ status: 200 });
+  });
 });
 
 async function requestTimes(count: number, requests: ReturnType<typeof client>): Promise<void> {

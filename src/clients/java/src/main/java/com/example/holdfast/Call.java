@@ -286,7 +286,7 @@ class Call {
    * TLS, the others are not awaited.
    */
   private boolean isFutile() {
-    boolean hasEndpoints = nodes.given.size() != Nodes.DEV_ENDPOINTS.size() || !nodes.areDevEndpoints();
+    boolean hasEndpoints = !Nodes.areDefaultEndpoints(nodes.given);
     boolean isAbsent = Backoff.mayFailFast(hasEndpoints, nodes.hasResponded(), cluster.hasOwnTimeout, hasListener)
         && Clock.now() - begun > 2_000;
     return isAbsent || !nodes.hasResponded() && nodes.given.stream()
@@ -314,7 +314,7 @@ class Call {
     String why = isPending() ? Response.silent(latest.address.url).error().getMessage() : "no node responded in time";
     if (failure != null) {
       String advice = "; start a cluster with `holdfast dev`, or list its nodes in HOLDFAST_ENDPOINTS";
-      why = failure.getMessage() + (hasListener || !nodes.areDevEndpoints() ? "" : advice);
+      why = failure.getMessage() + (hasListener || !Nodes.areDevEndpoints(nodes.given) ? "" : advice);
     }
     Throwable cause = failure == null ? null : failure.getCause();
     finish(Response.unavailable("The Holdfast cluster is unavailable: " + why, cause));

@@ -15,7 +15,7 @@ import java.util.function.Predicate;
  * endpoints of two clusters, with which two processes could hold the same lock. Confined to the loop.
  */
 final class ClusterIdCheck {
-  /** Short, so that a dead endpoint does not delay the first lock for long. */
+  /** How long to wait for endpoints that the majority does not need, so that a mixed list fails the first acquire. */
   private static final long OTHER_RESPONSES_MS = 300;
 
   Identity current;
@@ -32,6 +32,8 @@ final class ClusterIdCheck {
   static final class Identity {
     /** Empty until a node reports it. */
     String id;
+    /** A majority of the configured endpoints belong to it. */
+    boolean isConfirmed;
     /** Closes when the client adopts another cluster. */
     final Scope scope;
 
@@ -62,24 +64,28 @@ final class ClusterIdCheck {
   }
 
   /**
-   * Connects to a random endpoint, and compares the endpoints if one is unchecked. Calls back with a failure or null. A
-   * later response can still reveal a mismatch.
+   * Connects to a random endpoint, and waits until a majority of the endpoints belong to its cluster. Calls back with a
+   * failure or null. A later response can still reveal a mismatch.
    */
   void run(Scope scope, Consumer<HoldfastException> then) {
     if (!nodes.hasResponded()) {
       Collections.shuffle(nodes.table.all);
     }
-    if (nodes.given.size() == 1 || firstIds.keySet().containsAll(nodes.given)) {
+    if (!isNeeded()) {
       then.accept(mismatch());
       return;
     }
     cluster.send(Request.discovery(""), scope, view -> {
       if (view.verdict == Verdict.FINAL) {
-        checkOthers(view, scope.child(), () -> then.accept(mismatch));
+        checkOthers(view, scope, then);
       } else {
         then.accept(view.error());
       }
     });
+  }
+
+  boolean isNeeded() {
+    return nodes.given.size() > 1 && !current.isConfirmed;
   }
 
   void maybeSurvey() {
@@ -89,38 +95,56 @@ final class ClusterIdCheck {
   }
 
   /** The response vouches for its own address, and for those of the connected members. */
-  private void checkOthers(Response view, Scope waiting, Runnable done) {
-    Set<String> members = new HashSet<>();
-    view.body.list("members").stream()
-        .filter(each -> each.string("state").equals("up"))
-        .forEach(each -> members.add(Nodes.originOf(each.string("http"))));
+  private void checkOthers(Response view, Scope scope, Consumer<HoldfastException> then) {
+    List<String> unlisted = new ArrayList<>(nodes.given);
+    Set<String> connected = new HashSet<>();
+    for (Json member : view.body.list("members")) {
+      unlisted.remove(Nodes.originOf(member.string("http")));
+      if (member.string("state").equals("up")) {
+        connected.add(Nodes.originOf(member.string("http")));
+      }
+    }
     // Behind a port forward, a member's address may lead to another cluster from here.
-    Set<String> vouched = members.contains(view.url) ? members : Set.of(view.url);
+    Set<String> vouched = connected.contains(view.url) ? connected : Set.of(view.url);
     Survey survey = new Survey();
     nodes.given.stream().filter(vouched::contains).forEach(url -> record(survey, url, view.reportedCluster()));
     List<String> others = new ArrayList<>(nodes.given);
     others.removeAll(survey.ids.keySet());
-    if (others.isEmpty()) {
-      waiting.finish(done);
-      return;
-    }
-    survey(survey, others, () -> waiting.finish(done));
-    waiting.after(OTHER_RESPONSES_MS, () -> awaitFirst(survey, waiting, done));
+    Identity checked = current;
+    long end = Clock.now() + cluster.timeoutMs;
+    Runnable decide = () -> awaitMajority(checked, survey, unlisted, end, scope, then);
+    Scope waiting = scope.after(unlisted.isEmpty() || others.isEmpty() ? 0 : OTHER_RESPONSES_MS, decide);
+    survey(survey, others, () -> waiting.finish(decide));
   }
 
-  /** All clients with this list must agree with its first endpoint, or one stale endpoint would give two holders. */
-  private void awaitFirst(Survey survey, Scope waiting, Runnable done) {
-    Address first = nodes.table.at(nodes.given.get(0));
-    boolean isAwaited = first.state != Address.State.SILENT && first.isQueried() && !first.query.isOverdue();
-    if (isAwaited && !survey.ids.containsKey(first.url)) {
-      waiting.after(OTHER_RESPONSES_MS / 10, () -> awaitFirst(survey, waiting, done));
-    } else {
-      waiting.finish(done);
+  /** Queries the silent endpoints again until there is a majority or a mismatch. */
+  private void awaitMajority(
+      Identity checked, Survey survey, List<String> unlisted, long end, Scope scope, Consumer<HoldfastException> then) {
+    List<String> silent = new ArrayList<>(unlisted);
+    silent.removeIf(url -> survey.ids.containsKey(url) && !survey.isMixed());
+    checked.isConfirmed |= mismatch == null && Survey.hasMajority(nodes.given, silent);
+    if (mismatch != null || checked.isConfirmed || checked != current) {
+      then.accept(mismatch);
+      return;
     }
+    cluster.lastFailureAt = Clock.now();
+    cluster.lastFailure = new UnavailableException("Too few endpoints responded to identify the cluster; no response "
+        + "from " + String.join(", ", silent) + ". Restore them or remove them from the endpoints, or list the members "
+        + "by their advertised addresses.", null);
+    if (Clock.now() >= end) {
+      then.accept(cluster.lastFailure);
+      return;
+    }
+    silent.removeIf(url -> nodes.table.at(url).isQueried());
+    survey(survey, silent, () -> {});
+    scope.after(Call.RETRY_MS, () -> awaitMajority(checked, survey, unlisted, end, scope, then));
   }
 
   /** Requests the cluster ID of these endpoints, and adopts a new one if all reports agree on it. */
   private void survey(Survey survey, List<String> urls, Runnable done) {
+    if (urls.isEmpty()) {
+      return;
+    }
     Identity before = current;
     Scope scope = cluster.background.child();
     surveying = scope;

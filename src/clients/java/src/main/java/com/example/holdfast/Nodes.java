@@ -68,8 +68,12 @@ final class Nodes {
     return respondedAt != Long.MAX_VALUE;
   }
 
-  boolean areDevEndpoints() {
-    return given.stream().allMatch(url -> DEV_ENDPOINTS.contains(url.substring(url.indexOf("://") + 3)));
+  static boolean areDefaultEndpoints(List<String> urls) {
+    return urls.size() == DEV_ENDPOINTS.size() && areDevEndpoints(urls);
+  }
+
+  static boolean areDevEndpoints(List<String> urls) {
+    return urls.stream().allMatch(url -> DEV_ENDPOINTS.contains(url.substring(url.indexOf("://") + 3)));
   }
 
   /** Leaves only the configured endpoints. */

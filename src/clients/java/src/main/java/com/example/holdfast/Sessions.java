@@ -58,13 +58,7 @@ final class Sessions implements Recovery.Participant {
     } else {
       waiting.add(then);
       if (waiting.size() == 1) {
-        cluster.idCheck.run(scope, failure -> {
-          if (failure == null) {
-            open(named == null ? randomId() : named.sessionId, false);
-          } else {
-            settle(null, failure);
-          }
-        });
+        checkAndOpen(named == null ? randomId() : named.sessionId, false);
       }
     }
   }
@@ -173,6 +167,18 @@ final class Sessions implements Recovery.Participant {
     return response;
   }
 
+  private void checkAndOpen(String id, boolean isResent) {
+    cluster.idCheck.run(scope, failure -> {
+      if (failure != null) {
+        settle(null, failure);
+      } else if (cluster.idCheck.isNeeded()) { // The client has adopted another cluster meanwhile.
+        checkAndOpen(id, false);
+      } else {
+        open(id, isResent);
+      }
+    });
+  }
+
   private void open(String id, boolean isResent) {
     Map<String, Object> body = new HashMap<>(fields);
     body.put("sessionId", id);
@@ -189,7 +195,7 @@ final class Sessions implements Recovery.Participant {
         boolean hasLostHolds = named != null && response.body.get("ended").isTrue("lostHolds");
         settle(null, hasLostHolds ? named.lostEverything(response) : response.error());
       } else {
-        open(step == OpeningStep.NEW_ID ? randomId() : id, step == OpeningStep.RESEND);
+        checkAndOpen(step == OpeningStep.NEW_ID ? randomId() : id, step == OpeningStep.RESEND);
       }
     });
   }

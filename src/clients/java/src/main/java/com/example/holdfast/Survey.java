@@ -3,6 +3,7 @@ package com.example.holdfast;
 import java.util.HashMap;
 import java.util.HashSet;
 import java.util.LinkedHashMap;
+import java.util.List;
 import java.util.Map;
 import java.util.Set;
 
@@ -29,6 +30,15 @@ final class Survey {
   String successor(String currentId) {
     boolean isConfirmed = counts.values().stream().anyMatch(count -> count >= CONFIRMATIONS);
     return isConfirmed && seen.size() == 1 && !seen.contains(currentId) ? seen.iterator().next() : null;
+  }
+
+  /**
+   * Returns true if the endpoints that are not silent decide the cluster. Any two such sets share an endpoint, so
+   * clients with the same list cannot choose different clusters. Of the default endpoints, a single node has only one.
+   */
+  static boolean hasMajority(List<String> given, List<String> silent) {
+    int margin = given.size() - 2 * silent.size();
+    return margin > 0 || margin == 0 && !silent.contains(given.get(0)) || Nodes.areDefaultEndpoints(given);
   }
 
   boolean isMixed() {

@@ -49,6 +49,8 @@ public final class RulesTest {
       rule("acknowledgments/seen", RulesTest::seen),
       rule("sessions/opening", RulesTest::opening),
       rule("clusters/adoption", RulesTest::adoption),
+      rule("clusters/majority", given ->
+          Map.of("hasMajority", Survey.hasMajority(strings(given.list("endpoints")), strings(given.list("silent"))))),
       rule("clusters/mixed", RulesTest::mixed),
       rule("outages/fail-fast", RulesTest::failFast),
       rule("outcomes/work", RulesTest::work),
