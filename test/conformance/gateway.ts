@@ -35,6 +35,8 @@ export type Interceptor = (
 
 export class Gateway {
   intercept: Interceptor = (each) => each.forward();
+  /** Replaces the response to each request for a claim or a session's claims. */
+  pollResponse: GatewayResponse | undefined;
   /** Every operation that has arrived, including retries. */
   readonly operations: Operation[] = [];
   /** The number of requests whose connection the client has closed before the response. */
@@ -58,7 +60,7 @@ export class Gateway {
     scene.defer(() => server.close().closeAllConnections());
     await once(server.listen(0, "127.0.0.1"), "listening");
     gateway.#url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
-    const { client } = await scene.client({ ...options, environment: { HOLDFAST_ENDPOINTS: gateway.#url } });
+    const { client } = await scene.client({ ...options, environment: { ...options.environment, HOLDFAST_ENDPOINTS: gateway.#url } });
     await scene.warmUp(client);
     gateway.operations.length = 0;
     return { client, gateway };
@@ -71,8 +73,9 @@ export class Gateway {
     const forward = (): Promise<GatewayResponse> => this.#forward(incoming, body);
     this.operations.push(...operations);
     const isBatch = incoming.url === "/v1/batch";
+    const isPoll = incoming.method === "GET" && /\/claims[/?]/.test(incoming.url ?? "");
     const response = await (operations.length === 0
-      ? forward()
+      ? ((isPoll ? this.pollResponse : undefined) ?? forward())
       : this.intercept({ operations, isBatch, forward }));
     if (incoming.socket.destroyed && operations.length > 0) this.abandoned++;
     if (response === undefined) return void outgoing.destroy();

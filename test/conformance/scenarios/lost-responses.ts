@@ -1,12 +1,53 @@
 /** A request can take effect although its response is lost. Retries must be idempotent. */
 import { expect } from "vitest";
 import { succeeded } from "../driver.ts";
-import { rememberedClaims, type Scenario } from "../scene.ts";
+import { Gateway, problem } from "../gateway.ts";
+import { rememberedClaims, type Scenario, type Scene } from "../scene.ts";
 import { untilJobsAreSupported } from "./outcomes.ts";
 
 const grant = /"state":"held"/;
 
+/** Only the CLI borrows this session. Its own would be closed after a failure, which ends any claim. */
+async function startWithLastingSession(scene: Scene): ReturnType<typeof Gateway.start> {
+  const { sessionId } = await scene.operator.compete(`borrowed/${scene.prefix}session`);
+  return Gateway.start(scene, { environment: { HOLDFAST_SESSION: sessionId } });
+}
+
 export const lostResponses: readonly Scenario[] = [
+  {
+    title: "withdraws a claim whose retry is rejected, and retries a rejected withdrawal",
+    needs: ["failover"],
+    async run(scene) {
+      const { client, gateway } = await startWithLastingSession(scene);
+      const counts = { acquire: 0, release: 0 };
+      gateway.intercept = async ({ operations: [first], forward }) => {
+        const op = first?.op ?? "acquire";
+        const isFirst = ++counts[op] === 1;
+        if (op === "acquire" && isFirst) return void (await forward());
+        return op === "acquire" || isFirst ? problem(401, "unauthenticated") : forward();
+      };
+
+      expect((await client.request(scene.name("a")).reply).error).toBe("other");
+
+      await scene.until("the withdrawal", async () => (await scene.operator.heldUnder(scene.prefix)).length === 0);
+    },
+  },
+  {
+    title: "withdraws a queued claim whose poll is rejected",
+    needs: ["failover"],
+    async run(scene) {
+      const { client, gateway } = await startWithLastingSession(scene);
+      const name = scene.name("a");
+      await scene.operator.compete(name);
+      gateway.pollResponse = problem(403, "forbidden");
+
+      expect((await client.request(name).reply).error).toBe("other");
+
+      // The cluster would cancel the CLI's claim by itself, but not once it has been granted.
+      await scene.until("the withdrawal", () => gateway.operations.some(({ op }) => op === "release"));
+      await scene.until("an empty queue", async () => (await scene.operator.lock(name)).queueLength === 0);
+    },
+  },
   {
     title: "uses the same session after a lost response to opening it",
     async run(scene) {

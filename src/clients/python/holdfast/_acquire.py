@@ -174,11 +174,15 @@ class Acquisition:
                 self._check_not_released(session, {})
                 continue
             sent, status, body = outcome
-            if status >= 500 or body.pop("mayStillSucceed", False):
+            may_still_succeed = body.pop("mayStillSucceed", False)
+            if status >= 500:
                 # The outcome is unknown, so the claim stays current and gets released.
                 raise rejection_error(body)
-            session.remove(claim)
-            session.record_final(body)
+            if may_still_succeed:  # The rejection says nothing about an earlier try.
+                session.withdraw(claim)
+            else:
+                session.remove(claim)
+                session.record_final(body)
             self._current = None
             if self._adopt(session, sent, body):
                 return

@@ -80,7 +80,7 @@ class Call:
             reply = self._retry()
         finally:
             self._is_over = True
-        if reply.status == 429 and self._is_in_doubt:  # The cluster remembers a claim's other rejections.
+        if reply.status >= 400 and self._is_in_doubt and self._submission is not None:
             reply.body["mayStillSucceed"] = True
         return reply
 

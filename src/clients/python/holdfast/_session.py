@@ -192,6 +192,11 @@ class Session:
             return False
         return is_own
 
+    def withdraw(self, claim: Claim) -> None:
+        """Gives a claim up, and releases it in the background."""
+        if self.give_up(claim):
+            self._start_retrying()
+
     def release(self, claim_id: str, timeout: float | None = None) -> tuple[int, Json] | None:
         """Returns the response, or None if no node confirmed the claim's end."""
         try:

@@ -83,10 +83,10 @@ def test_reports_that_a_silently_resent_request_may_still_succeed():
         nodes.request("GET", "/v1/locks/a")
 
         def drop(request):
-            node.script = lambda _: {"status": 429}
+            node.script = lambda _: {"status": 401}
             request.connection.shutdown(socket.SHUT_RDWR)
             request.end_headers = lambda: None
 
         node.script = drop
 
-        assert nodes.request("POST", "/v1/claims", {})[1]["mayStillSucceed"]
+        assert nodes.request("POST", "/v1/claims", {}, submission=Submission(None))[1]["mayStillSucceed"]

@@ -54,6 +54,7 @@ export class PendingClaim {
   #sentAtMs: number;
   #isWaitReported = false;
   #isQueued = false;
+  #isGranted = false;
 
   constructor(
     context: AcquireContext,
@@ -99,8 +100,17 @@ export class PendingClaim {
     }
     if (response.kind === "held") return this.#hold(response.claim);
     const result: DeniedClaim = response.kind === "denied" ? response : { kind: "denied", response };
-    this.#session.recordFinal(result.response);
+    if (response.kind === "rejected" && this.#mayOutlive(response.status)) void this.#giveUp();
+    else this.#session.recordFinal(result.response);
     return result;
+  }
+
+  /**
+   * Returns true if the claim may be queued or held despite this rejection, which may never have reached the lock
+   * machine. A 423 is the machine's own decision.
+   */
+  #mayOutlive(status: number): boolean {
+    return this.#submission.hasOtherTries || ((this.#isQueued || this.#isGranted) && status !== 423);
   }
 
   #fields(waitMs: number): ClaimFields {
@@ -141,8 +151,8 @@ export class PendingClaim {
       place?.free(first !== undefined);
     }
     if (first === undefined) return undefined;
-    if (first.mayStillSucceed === true) void this.#giveUp();
     let response = parseClaim(first);
+    this.#isGranted = response.kind === "held";
     if (response.kind === "waiting") {
       this.#isQueued = this.#progress.wasQueued = true;
       this.#reportWait(response.claim);

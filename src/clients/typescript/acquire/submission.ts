@@ -24,6 +24,11 @@ export class Submission implements TryObserver {
     return this.#inDoubt > 0;
   }
 
+  /** The same for the tries other than the one that got the final response. */
+  get hasOtherTries(): boolean {
+    return this.#inDoubt > 1;
+  }
+
   recordSent(): void {
     this.#inDoubt++;
   }

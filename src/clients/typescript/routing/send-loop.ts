@@ -138,8 +138,7 @@ export class SendLoop {
 
   #finish({ attempt, response }: NonNullable<OpenTries["winner"]>): ApiResponse {
     this.latest = attempt;
-    if (response.status !== 429 || !this.#failures.isInDoubt) return response;
-    return { status: response.status, body: response.body, text: response.text, mayStillSucceed: true };
+    return response;
   }
 
   protected pick(pending: readonly Address[]): Address {

@@ -17,8 +17,6 @@ export interface RawResponse {
   readonly status: number;
   /** Opaque, so that the compiler rejects any access that does not go through this file. */
   readonly body: object;
-  /** Set on a 429 if an earlier try may still arrive. The cluster remembers every other rejection of a claim. */
-  readonly mayStillSucceed?: true;
 }
 
 export interface ApiResponse extends RawResponse {
