@@ -33,6 +33,19 @@ export const lostResponses: readonly Scenario[] = [
     },
   },
   {
+    title: "sends a new claim if a named holder's retry finds its claim refused, and the blocker gone",
+    needs: ["named"],
+    async run(scene) {
+      const { client, gateway } = await Gateway.start(scene, { as: `holder-${scene.prefix.slice(0, -1)}` });
+      gateway.intercept = ({ operations: [first], forward }) =>
+        first?.claimId === gateway.operations[0]?.claimId ? problem(409, "claim-ended", { reason: "refused" }) : forward();
+
+      const { fence } = await client.lock(scene.name("a"), { waitMs: 0 });
+
+      expect((await scene.operator.holderOf(scene.name("a"))).fence).toBe(fence);
+    },
+  },
+  {
     title: "withdraws a queued claim whose poll is rejected",
     needs: ["failover"],
     async run(scene) {

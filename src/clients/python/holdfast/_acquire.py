@@ -379,6 +379,8 @@ class Acquisition:
     def _has_left_queue_early(self, body: Json) -> bool:
         if body.get("reason") == "wait-timeout":  # A long wait outlasts each of its claims.
             return not self._is_last_claim
+        if body.get("code") == "claim-ended" and body.get("reason") == "refused":  # Its blocker has gone.
+            return True
         return bool(body.get("forgotten")) or body.get("reason") in ("forgotten", "cancelled")
 
     def _check_not_released(self, session: Session, body: Json) -> None:
