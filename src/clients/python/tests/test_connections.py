@@ -11,6 +11,7 @@ from mock_nodes import mock_cluster, transport_of
 from holdfast import Unavailable, _call, _lookup
 from holdfast._addresses import State
 from holdfast._concurrency import Job
+from holdfast._places import Submission
 
 pytestmark = pytest.mark.pure
 
