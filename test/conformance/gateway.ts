@@ -60,7 +60,10 @@ export class Gateway {
     scene.defer(() => server.close().closeAllConnections());
     await once(server.listen(0, "127.0.0.1"), "listening");
     gateway.#url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
-    const { client } = await scene.client({ ...options, environment: { ...options.environment, HOLDFAST_ENDPOINTS: gateway.#url } });
+    const { client } = await scene.client({
+      ...options,
+      environment: { ...options.environment, HOLDFAST_ENDPOINTS: gateway.#url },
+    });
     await scene.warmUp(client);
     gateway.operations.length = 0;
     return { client, gateway };

@@ -101,7 +101,7 @@ export class Agents {
 
   /** Releases all locks immediately, without reporting them as lost. */
   async close(): Promise<void> {
-    for (const { holdings } of this.#agents.values()) holdings.forget();
+    for (const { holdings } of this.#agents.values()) holdings.releaseAll();
     await this.#options.holdfast.close();
   }
 }

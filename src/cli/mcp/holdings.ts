@@ -288,9 +288,11 @@ export class Holdings {
     await Promise.all(waiting.map((pending) => this.#cancel(pending)));
   }
 
-  /** Call this before closing the session, so that its locks are not reported as lost. */
-  forget(): void {
+  /** Starts to release every hold, so that closing the client frees them without reporting a loss. */
+  releaseAll(): void {
+    for (const { lock } of this.#held.values()) lock.release().catch(() => undefined);
     this.#held.clear();
+    this.releaseLapsed();
   }
 
   /** Returns the losses since the last call. */

@@ -165,7 +165,7 @@ func (a *acquisition) withdraw(ctx context.Context, l *Lock) {
 	a.client.mutex.Lock()
 	mayLinger := a.client.running > 0
 	a.client.mutex.Unlock()
-	if mayLinger || a.client.drain.hasTimedOut() { // The client is closing, but its session may be left to expire.
+	if mayLinger || a.client.drain.hasTimedOut() || l.session.unreleased() != nil { // The client is closing, but its session may be left to expire.
 		go func() {
 			defer close(done)
 			r := l.releaseRequest(closeTimeout)

@@ -14,11 +14,10 @@ const (
 	closeTimeout = 2 * time.Second
 )
 
-// Close ends all calls, and notifies all holders: each lock's Err then matches both ErrLost and ErrClosed. The locks are released once no
-// function passed to WithLock, Once, OnceNewer or Elect is running. Close waits up to five seconds for that, but not for a function that
-// calls it. If a function never returns, or no node responds within two seconds, the locks become available when the session expires.
-//
-// Close cannot see work under a lock from Lock, and hands that lock over immediately. In a signal handler, use Shutdown.
+// Close ends all calls, and notifies all holders: each lock's Err then matches both ErrLost and ErrClosed. A lock passes on only when it is
+// unlocked, which works after Close too, or when the function passed to WithLock, Once, OnceNewer or Elect has returned. Close waits up to
+// five seconds for those functions, but not for one that calls it. Any other lock becomes available when the session has expired and the
+// lock-delay has passed. In a signal handler, use Shutdown.
 func (c *Client) Close() error {
 	c.drain.settle(ErrClosed)
 	c.stop()
@@ -39,8 +38,37 @@ func (c *Client) stop() {
 	c.mutex.Unlock()
 	c.turn <- struct{}{}
 	defer func() { <-c.turn }()
-	if c.session != nil {
-		c.session.end(ErrClosed)
+	if s := c.session; s != nil {
+		s.mutex.Lock()
+		defer s.mutex.Unlock()
+		for _, l := range s.pending {
+			s.abandoned = append(s.abandoned, l)
+		}
+		s.endLocked(ErrClosed)
+	}
+}
+
+// unreleased returns a lock under which the application may still work, even if it is lost, or nil.
+func (s *session) unreleased() *Lock {
+	s.mutex.Lock()
+	defer s.mutex.Unlock()
+	for l := range s.locks {
+		if s.pending[l.claim] == nil {
+			return l
+		}
+	}
+	return nil
+}
+
+// withdrawAbandoned is for a session that is left to expire, where those claims could still be granted.
+func (s *session) withdrawAbandoned() {
+	s.mutex.Lock()
+	abandoned := s.abandoned
+	s.mutex.Unlock()
+	ctx, cancel := context.WithTimeout(context.Background(), closeTimeout)
+	defer cancel()
+	for _, l := range abandoned {
+		_, _ = s.request(ctx, l.releaseRequest(closeTimeout))
 	}
 }
 
@@ -69,12 +97,23 @@ func (c *Client) finishClosing() error {
 		c.unnamed.stop()
 		err = c.unnamed.finishClosing()
 	}
+	var kept *Lock
+	defer func() { // The log handler may call the client.
+		if kept != nil {
+			advice := errors.New("unlock " + kept.name + " before you close the client")
+			c.warnVisibly(context.Background(), "holdfast: a lock stays held until it is unlocked or the session expires", advice)
+		}
+	}()
 	c.work.Wait()
 	c.turn <- struct{}{}
 	defer func() { <-c.turn }()
 	defer c.nodes.disconnect()
 	s := c.session
 	if c.session = nil; s == nil || c.isNamed() || c.drain.hasTimedOut() {
+		return err
+	}
+	if kept = s.unreleased(); kept != nil {
+		s.withdrawAbandoned()
 		return err
 	}
 	r := request{method: "DELETE", path: "/v1/sessions/" + s.id, timeout: closeTimeout}

@@ -70,7 +70,7 @@ func (c *Client) loggerOrDefault() *slog.Logger {
 	return c.options.Logger
 }
 
-// warnVisibly reports a mistake in a job's setup, even without Options.Logger.
+// warnVisibly reports a mistake of the application, even without Options.Logger.
 func (c *Client) warnVisibly(ctx context.Context, message string, err error) {
 	defer c.recoverFromHook(ctx, "Logger")
 	c.loggerOrDefault().WarnContext(ctx, message, "error", err)

@@ -63,7 +63,7 @@ type Options struct {
 	// OnState is called when the session enters jeopardy, recovers or is lost. The calls are made in order, on other goroutines.
 	OnState func(State)
 	// Logger receives lock events at debug level, and losses and retried failures as warnings. By default, only the cluster's
-	// warnings about a job are logged, to slog.Default.
+	// warnings about a job, and locks that Close leaves held, are logged, to slog.Default.
 	Logger *slog.Logger
 }
 

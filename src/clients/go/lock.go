@@ -278,10 +278,10 @@ func (l *Lock) startUnlock() {
 		s.mutex.Unlock()
 		finish(nil)
 	} else if !s.client.run(func() { l.release(finish) }) {
-		if l.outcome.Load() != nil { // Closing the session would release the lock without its outcome.
-			_, _ = s.request(context.Background(), l.releaseRequest(time.Second))
-		}
-		finish(nil) // Close releases it.
+		// Other locks may keep Close from ending the session, which would also drop the outcome.
+		_, _ = s.request(context.Background(), l.releaseRequest(closeTimeout))
+		s.client.nodes.pool.CloseIdleConnections()
+		finish(nil)
 	}
 }
 

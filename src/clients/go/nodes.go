@@ -100,7 +100,9 @@ func (n *nodes) resetAddresses() {
 	}
 }
 
-func areDefaultEndpoints(urls []string) bool { return len(urls) == len(devEndpoints) && areDevEndpoints(urls) }
+func areDefaultEndpoints(urls []string) bool {
+	return len(urls) == len(devEndpoints) && areDevEndpoints(urls)
+}
 
 func areDevEndpoints(urls []string) bool {
 	return !slices.ContainsFunc(urls, func(url string) bool {

@@ -18,7 +18,7 @@ var errShutdownPending = errors.New("the shutdown continues after the work that 
 // Without a deadline, the limit is 15 seconds.
 //
 // If ctx ends first, Shutdown notifies the remaining holders and returns the context's error. Their locks become available when the session
-// has expired and the lock-delay has passed, even if Close is called afterwards. If Close aborts the shutdown, it returns ErrClosed.
+// has expired and the lock-delay has passed, unless they are unlocked first. If Close aborts the shutdown, it returns ErrClosed.
 //
 // Work cannot wait for itself. Called from a Work function, or with a lock's context, Shutdown returns an error immediately, and continues
 // in the background until the deadline of ctx.

@@ -7,9 +7,9 @@ const confirmations = 16
 
 // survey collects the cluster IDs that the configured endpoints report. The cases are in test/conformance/rules/clusters.json.
 type survey struct {
-	ids     map[string]string // The latest, by endpoint.
-	counts  map[string]int    // By endpoint.
-	seen    map[string]bool   // By cluster ID.
+	ids    map[string]string // The latest, by endpoint.
+	counts map[string]int    // By endpoint.
+	seen   map[string]bool   // By cluster ID.
 }
 
 func newSurvey() *survey {

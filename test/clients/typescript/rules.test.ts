@@ -2,7 +2,6 @@
 import { readdirSync, readFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import { describe, expect, it } from "vitest";
-import { hasMajority } from "../../../src/clients/typescript/routing/cluster-id-check.ts";
 import { endpointUrls, localEndpoints } from "../../../src/api/endpoints.ts";
 import { CallQueue, type QueuedCall } from "../../../src/clients/typescript/acquire/call-queue.ts";
 import { holdPolicyOf } from "../../../src/clients/typescript/acquire/hold-policy.ts";
@@ -13,6 +12,7 @@ import { createClaims } from "../../../src/clients/typescript/protocol/claims.ts
 import type { OutcomeReport } from "../../../src/clients/typescript/protocol/outcome-reports.ts";
 import { type AddressState, AddressTable } from "../../../src/clients/typescript/routing/address-table.ts";
 import { type Backoff, backoffMs } from "../../../src/clients/typescript/routing/backoff.ts";
+import { hasMajority } from "../../../src/clients/typescript/routing/cluster-id-check.ts";
 import { mayFailFast, type OutageFacts } from "../../../src/clients/typescript/routing/fail-fast.ts";
 import {
   type HedgeFailure,

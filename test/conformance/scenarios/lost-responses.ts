@@ -29,7 +29,10 @@ export const lostResponses: readonly Scenario[] = [
 
       expect((await client.request(scene.name("a")).reply).error).toBe("other");
 
-      await scene.until("the withdrawal", async () => (await scene.operator.heldUnder(scene.prefix)).length === 0);
+      await scene.until(
+        "the withdrawal",
+        async () => (await scene.operator.heldUnder(scene.prefix)).length === 0,
+      );
     },
   },
   {
@@ -38,7 +41,9 @@ export const lostResponses: readonly Scenario[] = [
     async run(scene) {
       const { client, gateway } = await Gateway.start(scene, { as: `holder-${scene.prefix.slice(0, -1)}` });
       gateway.intercept = ({ operations: [first], forward }) =>
-        first?.claimId === gateway.operations[0]?.claimId ? problem(409, "claim-ended", { reason: "refused" }) : forward();
+        first?.claimId === gateway.operations[0]?.claimId
+          ? problem(409, "claim-ended", { reason: "refused" })
+          : forward();
 
       const { fence } = await client.lock(scene.name("a"), { waitMs: 0 });
 

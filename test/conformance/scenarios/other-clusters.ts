@@ -37,13 +37,18 @@ export const otherClusters: readonly Scenario[] = [
       const late = await ClientProxy.start([other]);
       scene.defer(() => late.close());
       late.isDown = true;
-      const { client } = await scene.client({ nodeUrls: [late.urlOf(other), ...scene.cluster.urls.slice(0, 1)] });
+      const { client } = await scene.client({
+        nodeUrls: [late.urlOf(other), ...scene.cluster.urls.slice(0, 1)],
+      });
 
       const call = client.request(scene.name("a"));
       await pause(1_500);
       late.isDown = false;
 
-      expect(await call.reply).toMatchObject({ error: "other", message: expect.stringContaining("two clusters") });
+      expect(await call.reply).toMatchObject({
+        error: "other",
+        message: expect.stringContaining("two clusters"),
+      });
       expect(await scene.operator.heldUnder(scene.prefix)).toEqual([]);
     },
   },
@@ -65,6 +70,7 @@ export const otherClusters: readonly Scenario[] = [
   },
   {
     title: "takes no lock in a cluster that a minority of its endpoints lead to, after its own has gone",
+    isCostly: true,
     needs: ["shutdown"],
     async run(scene) {
       const other = await startOther(scene);

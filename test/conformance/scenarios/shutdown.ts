@@ -2,6 +2,7 @@
 import { expect } from "vitest";
 import { pause } from "../../support/wait.ts";
 import { type Call, type Driver, succeeded } from "../driver.ts";
+import type { LockView } from "../operator.ts";
 import { type Scenario, type Scene, shortTtlMs } from "../scene.ts";
 
 /** Fails if a rival gets the lock within a second. Returns the rival, which is still waiting. */
@@ -197,6 +198,59 @@ export const shutdown: readonly Scenario[] = [
       for (const { id } of calls) await client.call("resume", { hold: id });
       await closed;
       for (const rival of rivals) await rival.granted();
+    },
+  },
+  ...["close", "shutdown"].map(
+    (op): Scenario => ({
+      title: `keeps each unreleased hold after ${op === "close" ? "a close" : "a shutdown's deadline"}, until it is released`,
+      needs: ["shutdown"],
+      async run(scene) {
+        const { client } = await scene.client();
+        const [a, b, awaited] = [scene.name("a"), scene.name("b"), scene.name("awaited")];
+        const semaphore = scene.name("permits");
+        const first = await client.lock(a);
+        const permits = await client.call("acquire", { resources: [{ semaphore, permits: 1, capacity: 1 }] });
+        const second = await client.lock(b);
+        const rival = await scene.operator.compete(awaited);
+        client.request(awaited);
+        await scene.untilQueued(awaited);
+        const permitHolders = async () =>
+          (await scene.operator.request<LockView>("GET", `semaphores/${encodeURIComponent(semaphore)}`))
+            .holders ?? [];
+
+        await client.call(op, { timeoutMs: 500 });
+
+        await scene.until(
+          "an empty queue",
+          async () => (await scene.operator.lock(awaited)).queueLength === 0,
+        );
+        await rival.release();
+        expect(await client.holds(first)).toBe(false);
+        expect(await scene.operator.heldUnder(scene.prefix), "two holders").toEqual([a, b]);
+        await client.send("release", { hold: first.id }).reply;
+        expect(await scene.operator.heldUnder(scene.prefix)).toEqual([b]);
+        await client.send("release", { hold: second.id }).reply;
+        expect(await permitHolders()).toHaveLength(1);
+        await client.send("release", { hold: permits.id }).reply;
+        expect(await permitHolders()).toEqual([]);
+        expect(await scene.operator.heldUnder(scene.prefix)).toEqual([]);
+      },
+    }),
+  ),
+  {
+    title: "does not end the hand-back of a revoked hold when it is closed",
+    needs: ["shutdown"],
+    async run(scene) {
+      const { client } = await scene.client({ ttlMs: 3 * shortTtlMs });
+      const hold = await client.lock(scene.name("a"));
+      const { claimId } = await scene.operator.holderOf(scene.name("a"));
+      await scene.operator.request("POST", `claims/${claimId}:revoke`, { reason: "test" });
+      await scene.untilEvent(client, hold, "lost");
+
+      await client.call("close");
+
+      await scene.operator.compete(scene.name("a"));
+      expect(await scene.operator.heldUnder(scene.prefix), "two holders").toEqual([]);
     },
   },
   {

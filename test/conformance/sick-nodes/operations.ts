@@ -28,9 +28,10 @@ export async function arrange(cell: Cell, client: Client, cluster: SickCluster):
     const hold = await driver.lock(name, { client: name });
     if (operation === "hold") return () => keep(client, hold, operator);
     return async (timed) => {
-      await timed(() =>
-        cell.client === cli ? driver.release(hold) : driver.call("close", { client: name }),
-      );
+      await timed(async () => {
+        await driver.release(hold);
+        if (cell.client !== cli) await driver.call("close", { client: name });
+      });
       if ((await operator.lock(name)).holders.length > 0) throw new Error("the lock is still held");
     };
   }

@@ -36,7 +36,7 @@ from ._arguments import (
 from ._changes import ChangeSource, Holder, Leader, LeaderSource
 from ._concurrency import is_held_by_caller, run_in_thread
 from ._errors import HoldfastError, Json, lost_earlier_error, rejection_error
-from ._events import CallEvent, FailedWait, Hook, Hooks, SessionState
+from ._events import CallEvent, FailedWait, Hook, Hooks, SessionState, warn_visibly
 from ._fork import PerProcess
 from ._health import Health, check_health
 from ._hold import Hold, enclosing_blocks, forget_holds, registry
@@ -391,16 +391,13 @@ class Holdfast:
 
         if not wait_until(is_over, deadline):
             lifecycle.is_aborted = True
-            for hold in holds_in_use(lifecycle):
-                if hold._runtime is not None:
-                    hold._runtime.overdue.add(hold)
         self._close(lambda _: True)
 
     def close(self) -> None:
-        """Marks all holds as lost, and releases them, except a named holder's locks. See also `shutdown`.
+        """Marks all holds as lost, and stops renewing them. See also `shutdown`.
 
-        The release happens once no `with` block, `once` or `elect` uses a hold. This waits up to five seconds
-        for those of other threads. If one never ends, the session expires.
+        A lock passes on only when it is released, or when its `with` block, `once` or `elect` ends. This
+        waits up to five seconds for those of other threads. Any other lock expires with the session.
         """
         thread = threading.get_ident()
         self._close(lambda caller: caller.thread == thread)
@@ -413,7 +410,8 @@ class Holdfast:
 
     def _close(self, is_own: Callable[[Caller], bool]) -> None:
         lifecycle = self._lifecycle
-        if not lifecycle.closed.is_set() and holds_in_use(lifecycle):
+        holds = [] if lifecycle.closed.is_set() else holds_in_use(lifecycle)
+        if holds:
             lifecycle.is_aborted = True
         lifecycle.begin_draining()
         lifecycle.closed.set()
@@ -421,6 +419,10 @@ class Holdfast:
         deadline = time.monotonic() + _BLOCKS_SECONDS
         for runtime in runtimes:
             runtime.stop_session()
+        kept = [each.name for each in holds if each.fence and not (each._blocks or each._is_left)]
+        if kept and self._name is None:
+            advice = "release each hold before you close the client"
+            warn_visibly(f"{kept[0]} stays held until it is released or the session expires: {advice}")
         for runtime in runtimes:
             wait_until(functools.partial(runtime.is_used_only_by, is_own), deadline)
             runtime.finish_closing()

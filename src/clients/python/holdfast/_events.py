@@ -93,7 +93,7 @@ def emit_failed_wait(hooks: Hooks, failure: FailedWait) -> None:
 
 
 def warn_visibly(message: str) -> None:
-    """Reports a mistake in a job's setup, on stderr if the application has not configured logging."""
+    """Reports a mistake of the application, on stderr if the application has not configured logging."""
     logger.warning("%s", message)
     is_configured = logger.handlers != [_null_handler] or logging.root.handlers
     if not is_configured and logging.lastResort and logger.isEnabledFor(logging.WARNING):

@@ -339,7 +339,6 @@ class Hold:
         self._state.holds.pop(self, None)
         if self._runtime is not None:
             self._runtime.blocks.pop(self, None)
-            self._runtime.overdue.discard(self)
         if self._owner is not None:
             self._owner.suspend(self)
 
@@ -349,9 +348,8 @@ class Hold:
         if runtime is None or caller is None or grant is None or not runtime.lifecycle.closed.is_set():
             return
         is_in_use = self._interrupt is not None or self._blocks > 0
-        # `release_holds` must find these at exit: one keeps its session open, and the other outlives it.
-        needs_release = self in runtime.overdue or (grant.claim.is_own and self._session.name is not None)
-        if not (is_in_use or needs_release):
+        # `release_holds` must find an unreleased hold at exit.
+        if not (is_in_use or (grant.claim.is_own and not self._is_left)):
             registry.get().remove(caller, self)
 
     def _outcome_after(self, error_type: object) -> Json | None:
@@ -381,7 +379,7 @@ class Hold:
             outcome = None  # Without its guard lock, the job has made no attempt.
         runtime.releasing[self] = current_caller()
         is_monitored = self._state.target.overdue_after_ms is not None
-        # No release is sent for a named holder's lock, or after the client has been closed.
+        # No release is sent for a named holder's lock. After `close`, the session's end may overtake it.
         is_released = claim.is_own and (loss != CLOSED or self._session.name is not None)
         report = outcome if outcome and delivery_of(outcome, is_released, is_monitored) == "request" else None
         if report is not None and loss == CLOSED:
@@ -510,6 +508,7 @@ class Release:
             runtime.releasing.pop(hold, None)
             runtime.reporting.discard(hold)
         if response is None:
+            hold._session.release_after_stop(hold._claim)
             runtime.finish_closing()
             return not self._is_needed
         status, body = response

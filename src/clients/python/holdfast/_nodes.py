@@ -56,7 +56,7 @@ class Nodes:
         )
 
     def check_cluster(self) -> None:
-        """Connects to a random endpoint, and waits until a majority of the endpoints belong to its cluster."""
+        """Connects to a random endpoint, and waits for a majority of the endpoints in its cluster."""
         transport = self._routing.get().transport
         if transport.responded_at == math.inf:
             table = transport.table

@@ -53,7 +53,6 @@ class Runtime:
         self.releasers = Workers(REQUESTS_MAX)  # Releases must not queue behind acquires.
         self.notifier = Workers(1)  # Reports losses, which happen just when the workers are stuck.
         self.blocks: dict[object, Caller] = {}  # The holds that a `with` block is using.
-        self.overdue: set[object] = set()  # The holds that have outlasted a shutdown's deadline.
         self.releasing: dict[object, Caller] = {}  # The releases that are in flight.
         self.reporting: set[object] = set()  # The holds that report an outcome before the session is closed.
         self._nodes, self._fields, self._name, self._closed = nodes, fields, name, lifecycle.closed
@@ -132,11 +131,11 @@ class Runtime:
         if session is not None:
             session.stop()
             # The session may be left to expire, so its waiting claims must be withdrawn.
-            if self.blocks or self.overdue:
+            if self.blocks or session.has_holds:
                 session.release_pending()
 
     def finish_closing(self) -> None:
-        """Closes the session if the client is closed and its last `with` block has ended."""
+        """Closes the session if the client is closed and its last hold has been released."""
         if not self._closed.is_set():
             return
         with self._closing:  # A concurrent `close` must not return before the session is closed.
@@ -144,7 +143,7 @@ class Runtime:
                 session = self.session
             if session is not None:
                 session.stop()
-                if not (self.blocks or self.overdue or self.reporting):
+                if not (self.blocks or self.reporting or session.has_holds):
                     self.session = None
                     session.close()
 

@@ -120,6 +120,11 @@ class Session:
         return self.end_reason is not None or not self.lease.is_valid(now())
 
     @property
+    def has_holds(self) -> bool:
+        """Whether the application may still work under a hold, even a lost one, that `close` would free."""
+        return self.name is None and any(claim.on_loss is not None for claim in list(self._claims))
+
+    @property
     def is_releasing(self) -> bool:
         return not self.is_over and any(each in self._unreleased for each in list(self.releasing_holds))
 
@@ -220,6 +225,11 @@ class Session:
         self._unreleased.pop(claim_id, None)
         self.releasing_holds.discard(claim_id)
         return response
+
+    def release_after_stop(self, claim_id: str) -> None:
+        """Other holds may keep the session from being closed."""
+        if self._is_closed and self.name is None and claim_id in self._unreleased:
+            self.release(claim_id, 2)
 
     def _record_pending(self, claim_id: str) -> None:
         record = self.unrecorded.get(claim_id)

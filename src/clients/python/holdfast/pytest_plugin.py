@@ -8,6 +8,7 @@ from typing import Iterator
 import pytest
 
 from ._client import Holdfast
+from ._shutdown import holds_in_use
 from .testing import dev_cluster
 
 
@@ -27,3 +28,6 @@ def holdfast_client(holdfast_endpoints: list[str]) -> Iterator[Holdfast]:
     """A client without lock-delay, whose locks are released after the test."""
     with Holdfast(holdfast_endpoints, lock_delay=0) as client:
         yield client
+        for hold in holds_in_use(client._lifecycle):
+            if not hold._blocks and (release := hold._stop()) is not None:
+                release.send()

@@ -1,7 +1,7 @@
 /**
  * A client's connection and sessions, from its first request until `shutdown` or `close`. A client ends in two
  * steps: it stops its sessions, which signals the holders, and closes them once the holders' work has ended.
- * It never frees a lock under a running callback.
+ * It never frees a lock under a running callback, or one that the application has not released.
  */
 
 import { setMaxListeners } from "node:events";
@@ -15,11 +15,12 @@ import { persistentQueueing } from "../acquire/queueing.ts";
 import { createClaims, throwFailure } from "../protocol/claims.ts";
 import { createRequests, defaultTimeoutMs, learnEveryMs, type Requests } from "../routing/requests.ts";
 import type { ApiRequest } from "../routing/try.ts";
-import { untilAborted } from "../transport/abort.ts";
+import { untilAborted, within } from "../transport/abort.ts";
 import { createElapsedClock, type ElapsedClock } from "../transport/elapsed-clock.ts";
 import type { ClientHost } from "../transport/host.ts";
 import { ClosedError } from "../values/errors.ts";
 import type { ApiResponse } from "../values/responses.ts";
+import { warnOnce } from "../values/warn-once.ts";
 import { Nesting } from "./owners.ts";
 import { CallRegistry, type ClientCall } from "./registry.ts";
 import { Sessions } from "./sessions.ts";
@@ -36,8 +37,8 @@ type ShutdownState =
 
 interface Stop {
   /**
-   * What interrupted the calls in progress, or undefined if there were none. After `close`, running callbacks
-   * keep the sessions from being closed. After the `deadline` of a shutdown, unreleased holds do too.
+   * What interrupted the calls in progress, or undefined if there were none. After the `deadline` of a shutdown, even
+   * an unconfirmed release keeps the sessions from being closed.
    */
   readonly interruptedBy: "close" | "deadline" | undefined;
   /** Resolves once the holders have been signaled. */
@@ -173,7 +174,23 @@ export class Lifecycle {
     const isAwaited = ({ isRunning, isClosing }: ClientCall): boolean =>
       isRunning && !(isInside && isClosing);
     await this.calls.until(() => !this.calls.some(isAwaited), callbacksMsMax, this.#host);
+    if (this.sessions.unreleased.length > 0) await this.#leaveHolds();
     await this.#closeOrDisconnect();
+  }
+
+  /** The sessions stay in the cluster, so their waiting claims must be withdrawn before the process can exit. */
+  async #leaveHolds(): Promise<void> {
+    const [name] = this.sessions.unreleased;
+    warnOnce(
+      `"${name}" stays held until it is released or the session expires: release each hold before you close the client`,
+      "unreleased at close",
+    );
+    await this.calls.until(
+      () => !this.calls.some(({ hold }) => hold === undefined),
+      closeGraceMs,
+      this.#host,
+    );
+    await within(closeGraceMs, this.sessions.releasesSettled(), this.#host);
   }
 
   /** Marks and returns the calls whose callbacks enclose a `close` or `shutdown`. */
@@ -206,16 +223,12 @@ export class Lifecycle {
     this.clock.stop();
   }
 
-  /** Call this when a hold without a callback has ended. */
-  handleOpenHoldEnd(): void {
-    if (this.#stop?.interruptedBy === "deadline") void this.maybeCloseSessions();
-  }
-
   /** Closes a stopped client's sessions. Returns undefined if it has not stopped, or work needs them. */
   maybeCloseSessions(): Promise<void> | undefined {
     const stop = this.#stop;
     if (stop === undefined) return undefined;
     if (this.calls.some(({ isRunning }) => isRunning || stop.interruptedBy === "deadline")) return undefined;
+    if (this.sessions.unreleased.length > 0) return undefined;
     if (this.#state.kind !== "closed")
       this.#state = { kind: "closed", stop, closed: this.#closeSessions(stop) };
     return this.#state.closed;

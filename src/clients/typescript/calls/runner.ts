@@ -171,6 +171,7 @@ export class CallRunner {
     const call = this.#begin(plan);
     call.isTry = isTry;
     const hold = await this.#acquire(call, plan);
+    hold.isOpen = true;
     const callback = call.enclosing.at(-1);
     if (callback !== undefined) callback.openHolds = (callback.openHolds ?? new Set()).add(hold);
     hold.onEnd = (isReleased) => {
@@ -178,7 +179,7 @@ export class CallRunner {
       // A hold that the client itself has signaled is still in use.
       if (!isReleased && this.#lifecycle.isStopped) return;
       this.#end(call);
-      this.#lifecycle.handleOpenHoldEnd();
+      void this.#lifecycle.maybeCloseSessions();
     };
     call.report?.("acquired");
     return hold;

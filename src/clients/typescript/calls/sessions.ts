@@ -81,6 +81,16 @@ export class Sessions {
     for (const session of this.#stopped) session.stop();
   }
 
+  /** The names of the stopped sessions' holds that the application has not released. */
+  get unreleased(): readonly string[] {
+    return this.#stopped.flatMap(({ openHolds }) => openHolds.map(({ name }) => name));
+  }
+
+  /** Resolves when the stopped sessions' withdrawals have finished. */
+  async releasesSettled(): Promise<void> {
+    await Promise.all(this.#stopped.map((session) => session.releasesSettled()));
+  }
+
   /** Closes the stopped sessions, which frees their locks. */
   async close(): Promise<void> {
     await Promise.all(this.#stopped.map((session) => session.close()));

@@ -58,16 +58,27 @@ public final class CloseTest extends WithCluster {
   }
 
   @Test
-  public void closeReleasesTheHoldsOfItsOwnThreadOfDeadThreadsAndOfFutures() throws Exception {
-    List<String> names = List.of(uniqueName(), uniqueName(), uniqueName());
+  public void closeReleasesTheLocksOfItsOwnThreadAndOfDeadThreads() throws Exception {
+    List<String> names = List.of(uniqueName(), uniqueName());
     Holdfast own = cluster.client();
-    own.acquire(names.get(0));
-    Checks.Task task = new Checks.Task(() -> own.acquire(names.get(1)));
-    task.thread.join();
-    own.acquireAsync(LockRequest.of(names.get(2))).get();
+    own.getLock(names.get(0)).lock();
+    new Checks.Task(() -> own.getLock(names.get(1)).lock()).thread.join();
     own.close();
     for (String name : names) {
       expect(List.of(), client.holders(name));
+    }
+  }
+
+  @Test
+  public void closeKeepsAHoldOfItsOwnThreadOrOfAFutureUntilThatIsClosed() throws Exception {
+    Holdfast own = cluster.client();
+    List<String> names = List.of(uniqueName(), uniqueName());
+    List<Hold> holds = List.of(own.acquire(names.get(0)), own.acquireAsync(LockRequest.of(names.get(1))).get());
+    own.close();
+    for (int i = 0; i < holds.size(); i++) {
+      expect(1, client.holders(names.get(i)).size());
+      expectThrows(LockLostException.class, holds.get(i)::close);
+      expect(List.of(), client.holders(names.get(i)));
     }
   }
 

@@ -237,16 +237,15 @@ final class Activity {
   /** Describes the holds without a function that other live threads have acquired. */
   synchronized List<String> describeOpenHolds() {
     return entries.stream()
-        .filter(entry -> !entry.kind.runsFunction() && !isUnattended(entry))
-        .map(entry -> "Lock \"" + entry.request + "\" of thread \"" + entry.thread.getName() + "\"")
+        .filter(entry -> !entry.kind.runsFunction() && entry.claim != null)
+        .map(entry -> "Lock \"" + entry.request + "\""
+            + (entry.thread == null ? "" : " of thread \"" + entry.thread.getName() + "\""))
         .collect(Collectors.toList());
   }
 
-  /** Stops counting the holds that {@link Holdfast#close} does not wait for. */
   synchronized void beginClose() {
     isClosed = true;
     stopping.countDown();
-    dropUnattended();
     notifyAll();
   }
 
@@ -274,7 +273,12 @@ final class Activity {
   }
 
   private void dropUnattended() {
-    List.copyOf(entries).stream().filter(Activity::isUnattended).forEach(Entry::remove);
+    List.copyOf(entries).stream().filter(entry -> isUnattended(entry) && !mayBeInUse(entry)).forEach(Entry::remove);
+  }
+
+  /** Any thread may be working under a plain hold. Closing releases nothing of a named holder. */
+  private static boolean mayBeInUse(Entry entry) {
+    return entry.kind == Kind.HOLD && entry.claim != null && entry.claim.session.client.named == null;
   }
 
   /** Returns true for a hold without a function, unless another thread that can still run has acquired it. */

@@ -114,7 +114,7 @@ final class Claim {
       result.complete(null);
       return result;
     }
-    if (!session.client.scope.isOpen() && !outcome.isEmpty()) { // Closing the session would drop the outcome.
+    if (!session.client.scope.isOpen()) { // Other holds may keep the session open, and its end has no outcome.
       return session.client.sendWhileClosing(releaseRequest()).thenApply(response -> session.lapse());
     }
     Scope scope = session.scope.child(() -> {

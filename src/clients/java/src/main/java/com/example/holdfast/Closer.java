@@ -56,8 +56,8 @@ final class Closer {
   }
 
   private static void warnStillHeld(String hold) {
-    String message = hold + " stays held until it is released or the session expires, because that thread may still "
-        + "be working. Release it before you close the client.";
+    String message = hold + " stays held until it is released or the session expires, because its work may still "
+        + "be running. Release it before you close the client.";
     Threads.log(Level.WARNING, message, null);
     if (Activity.isJvmExiting()) { // The shutdown hook of java.util.logging has removed all handlers by now.
       System.err.println("holdfast: " + message);
@@ -80,6 +80,7 @@ final class Closer {
       close();
     } else if (end.get() == End.TIMED_OUT) {
       stop();
+      activity.defer(this::finishIdle);
       finish(Sessions::withdrawals);
     }
     return end.get() == End.DRAINED;

@@ -361,8 +361,9 @@ public final class Holdfast implements AutoCloseable {
   /**
    * Ends all calls, and reports every hold as lost. It then waits up to five seconds for work on other threads: the
    * functions of {@link #withLock}, {@link #withLockAsync}, {@link #once} and {@link #elect}, and each lock or hold
-   * that another live thread has acquired. The locks are released only when no such work runs: by this call, by the
-   * last work when it ends, or else when the session expires. To let the work finish, use {@link #shutdown()}.
+   * that another live thread has acquired. A lock passes on only when its hold is closed or its function has ended,
+   * or else when the session expires. This call releases only a {@link HoldfastLock} of the calling thread, or of one
+   * that has ended. To let the work finish, use {@link #shutdown()}.
    */
   @Override
   public void close() {

@@ -33,6 +33,8 @@ final class Sessions implements Recovery.Participant {
   private CompletableFuture<Void> stateDelivered = CompletableFuture.completedFuture(null);
   private Session current;
   private boolean isStopped;
+  /** The holds that were lost before the stop, but not released. Closing the session would end their hand-backs. */
+  private final List<Claim> lost = new ArrayList<>();
   private CompletableFuture<Void> withdrawals = CompletableFuture.completedFuture(null);
   private CompletableFuture<Void> deletion;
 
@@ -102,7 +104,10 @@ final class Sessions implements Recovery.Participant {
   CompletableFuture<Void> stop(boolean mustWithdraw) {
     if (!isStopped) {
       isStopped = true;
-      if (mustWithdraw && current != null && named == null) {
+      if (current != null) {
+        current.claims.stream().filter(claim -> claim.grant != null && claim.ended.isDone()).forEach(lost::add);
+      }
+      if ((mustWithdraw || !lost.isEmpty()) && current != null && named == null) {
         withdrawals = CompletableFuture.allOf(current.claims.stream()
             .filter(claim -> claim.grant == null)
             .map(claim -> sendWhileClosing(claim.releaseRequest()))
@@ -124,6 +129,8 @@ final class Sessions implements Recovery.Participant {
   CompletableFuture<Void> delete() {
     if (current == null || named != null) {
       return CompletableFuture.completedFuture(null);
+    } else if (lost.stream().anyMatch(current.claims::contains)) {
+      return withdrawals;
     } else if (deletion == null) {
       Request request = Request.delete("/v1/sessions/" + current.id, null).within(current.identity);
       deletion = sendWhileClosing(request).thenAccept(response -> {
