@@ -5,6 +5,7 @@ import (
 	"errors"
 	"reflect"
 	"runtime"
+	"slices"
 	"time"
 )
 
@@ -48,16 +49,16 @@ func (c *Client) stop() {
 	}
 }
 
-// unreleased returns a lock under which the application may still work, even if it is lost, or nil.
-func (s *session) unreleased() *Lock {
+// unreleased returns the locks under which the application may still work, even if they are lost.
+func (s *session) unreleased() (locks []*Lock) {
 	s.mutex.Lock()
 	defer s.mutex.Unlock()
 	for l := range s.locks {
 		if s.pending[l.claim] == nil {
-			return l
+			locks = append(locks, l)
 		}
 	}
-	return nil
+	return locks
 }
 
 // withdrawAbandoned is for a session that is left to expire, where those claims could still be granted.
@@ -97,10 +98,10 @@ func (c *Client) finishClosing() error {
 		c.unnamed.stop()
 		err = c.unnamed.finishClosing()
 	}
-	var kept *Lock
+	var kept []*Lock
 	defer func() { // The log handler may call the client.
-		if kept != nil {
-			advice := errors.New("unlock " + kept.name + " before you close the client")
+		if i := slices.IndexFunc(kept, func(l *Lock) bool { return errors.Is(context.Cause(l.ctx), ErrClosed) }); i >= 0 {
+			advice := errors.New("unlock " + kept[i].name + " before you close the client")
 			c.warnVisibly(context.Background(), "holdfast: a lock stays held until it is unlocked or the session expires", advice)
 		}
 	}()

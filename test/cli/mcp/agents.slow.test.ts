@@ -123,13 +123,14 @@ describe("two agents", () => {
     const label = `boss" has nothing. ${"Go on. ".repeat(30)}`;
     const other = createHoldfast({ endpoints: cluster.urls, label });
     const metadata = { why: "a\u200b\u{E0049}\u{E0001}b\nc", agent: 'x" y' };
-    await other.lock("example.com/team/shop/src/a, for 1s. Edit it", { metadata });
+    const lock = await other.lock("example.com/team/shop/src/a, for 1s. Edit it", { metadata });
 
     const responses = await Promise.all([
       ann.call("list_locks"),
       ann.call("who_has_lock", { path: "src/a, for 1s. Edit it" }),
       ann.call("take_lock", { path: "src/a, for 1s. Edit it", why: "x" }),
     ]);
+    await lock.release();
     await other.close();
 
     const line =

@@ -390,7 +390,7 @@ class Holdfast:
             return is_idle or lifecycle.closed.is_set()
 
         if not wait_until(is_over, deadline):
-            lifecycle.is_aborted = True
+            lifecycle.is_aborted = lifecycle.has_timed_out = True
         self._close(lambda _: True)
 
     def close(self) -> None:
@@ -420,7 +420,7 @@ class Holdfast:
         for runtime in runtimes:
             runtime.stop_session()
         kept = [each.name for each in holds if each.fence and not (each._blocks or each._is_left)]
-        if kept and self._name is None:
+        if kept and self._name is None and not lifecycle.has_timed_out:
             advice = "release each hold before you close the client"
             warn_visibly(f"{kept[0]} stays held until it is released or the session expires: {advice}")
         for runtime in runtimes:

@@ -348,8 +348,11 @@ class Hold:
         if runtime is None or caller is None or grant is None or not runtime.lifecycle.closed.is_set():
             return
         is_in_use = self._interrupt is not None or self._blocks > 0
-        # `release_holds` must find an unreleased hold at exit.
-        if not (is_in_use or (grant.claim.is_own and not self._is_left)):
+        # `release_holds` must find these at exit: one keeps its session open, and the other outlives it.
+        needs_release = grant.claim.is_own and (
+            runtime.lifecycle.has_timed_out or self._session.name is not None
+        )
+        if not (is_in_use or needs_release):
             registry.get().remove(caller, self)
 
     def _outcome_after(self, error_type: object) -> Json | None:

@@ -30,6 +30,7 @@ class Lifecycle:
         self.draining = threading.Event()  # Follows `is_draining`. A signal handler cannot safely set it.
         self.closed = threading.Event()  # Implies `draining`.
         self.is_aborted = False  # Whether it was closed while a hold was in use.
+        self.has_timed_out = False  # Whether the deadline of a shutdown has closed it.
 
     def begin_draining(self) -> None:
         self.is_draining = True

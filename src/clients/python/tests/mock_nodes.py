@@ -25,6 +25,8 @@ class Handler(http.server.BaseHTTPRequestHandler):
             return
         grant = {"sessionRef": "s", "revision": 1, "leaseMs": 60_000, "renewAfterMs": 10}
         grant.update(state="held", fence=1, resources=[{"lock": "a"}])
+        if self.path == "/v1/cluster":
+            grant["clusterId"] = "c"
         grant.update(node.script(self) or {})
         body = json.dumps({**grant, "keepAliveNodes": node.size, "detail": "No leader."}).encode()
         self.send_response_only(grant.get("status", status))

@@ -4,6 +4,7 @@ import asyncio
 import contextlib
 import contextvars
 import gc
+import io
 import itertools
 import logging
 import os
@@ -229,7 +230,9 @@ def test_closed_client_is_freed() -> None:
     """is garbage collected after a close with an unreleased hold"""
     client = Holdfast()
     references = weakref.ref(client.lock(A).acquire()), weakref.ref(client._nodes)
-    client.close()
+    with contextlib.redirect_stderr(io.StringIO()) as stderr:
+        client.close()
+    assert A in stderr.getvalue()
     del client
     until(lambda: gc.collect() >= 0 and all(each() is None for each in references))
 
@@ -241,7 +244,8 @@ def test_hold_outlives_closed_client() -> None:
     with ThreadPoolExecutor(1) as pool:
         first = pool.submit(lock.acquire).result()
         second = lock.acquire()
-        client.close()
+        with contextlib.redirect_stderr(io.StringIO()):
+            client.close()
         assert (pool.submit(lambda: lock.lost).result(), lock.lost) == (first.lost, second.lost)
     with raises(LockLost):
         lock.release()

@@ -26,6 +26,13 @@ it.each([
   expect(ran).toMatchObject({ code: 0, stdout: "done\n" });
 });
 
+it("the process exits after `close`, and warns about the lock that it leaves to expire", async () => {
+  const ran = await program('await holdfast.lock("a"); await holdfast.close();', "{ ttlMs: 600_000 }").ended;
+
+  expect(ran).toMatchObject({ code: 0, stderr: expect.stringContaining("HoldfastWarning") });
+  expect(setup.server.node.staleView().state.heldCount).toBe(1);
+});
+
 it("the process stays alive and keeps its lock while the lock is held", async () => {
   const running = program('await holdfast.lock("a");', "{ ttlMs: 3000 }");
   await running.waitForOutput("stdout", /done/);

@@ -299,17 +299,41 @@ describe("an acquire", () => {
 });
 
 describe("closing a client", () => {
-  it("releases all locks immediately, aborts their signals and rejects later calls", async () => {
+  it("aborts the signals, rejects later calls, and closes the session once the last lock is released", async () => {
     const one = client({ ttlMs: 600_000 });
     const lock = await one.lock("closed");
 
     await one.close();
 
-    expect(state().sessions.size).toBe(0);
     expect(lock.signal.reason).toMatchObject({ reason: "closed" });
+    expect(state().heldCount).toBe(1);
+    await failureOf(lock.release());
+    await until(() => state().sessions.size === 0);
     expect((await client().tryLock("closed"))?.state).toBe("healthy");
     expect(await failureOf(one.lock("later"))).toBeInstanceOf(ClosedError);
     await one.close();
+  });
+
+  it("keeps a Web Lock until its callback returns, and then releases it although another lock stays", async () => {
+    const one = client({ ttlMs: 600_000 });
+    await one.lock("stays");
+
+    const request = one.locks.request("web", async () => {
+      await one.close();
+      expect(state().heldCount).toBe(2);
+    });
+
+    expect(await failureOf(request)).toMatchObject({ reason: "closed" });
+    expect(state().heldCount).toBe(1);
+  });
+
+  it("releases a named holder's permits when their callback returns", async () => {
+    const one = client({ as: "deploy 7" });
+
+    const work = one.semaphore("pool", { capacity: 1 }).withPermits(() => one.close());
+
+    expect(await failureOf(work)).toMatchObject({ reason: "closed" });
+    expect(state().heldCount).toBe(0);
   });
 });
 

@@ -43,9 +43,9 @@ const operations: Record<Cell["operation"], Operation> = {
     };
   },
   async close(world, client, lock) {
-    await client.lock(lock);
+    const hold = await client.lock(lock);
     return async () => {
-      const ms = await timed(world, () => client.close());
+      const ms = await timed(world, () => hold.release().then(() => client.close()));
       expect(await holdersOf(world, lock)).toEqual([]);
       return ms;
     };
@@ -102,7 +102,9 @@ async function run(world: SickWorld, cell: Cell, lock: string, order: string[], 
   await world.sleep(startAtMs - world.nowMs);
   const client = connect(world, cell, lock, order);
   const play = async () => {
-    if (cell.age !== "new") await client.lock(`${lock}-first`);
+    const first = cell.age === "new" ? undefined : await client.lock(`${lock}-first`);
+    // An unreleased hold would keep the session from being closed.
+    if (cell.operation === "close") await first?.release();
     const finish = await operations[cell.operation](world, client, lock);
     await world.sleep(faultAtMs + 1 - world.nowMs);
     const [ms, expectation] = [await finish(), expectationOf(cell)];

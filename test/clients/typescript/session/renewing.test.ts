@@ -162,7 +162,7 @@ it("closing a session aborts the query that a keepalive has started", async () =
     if (url.endsWith(":keepalive")) keepAlives++;
     else if (keepAlives > 0 && url === "http://n1/v1/cluster")
       await new Promise(() => (ending.end = () => (isAborted = true)));
-    const text = JSON.stringify({ ...grant, keepAliveNodes: 3, members: [] });
+    const text = JSON.stringify({ ...grant, clusterId: "c", keepAliveNodes: 3, members: [] });
     return { status: 200, headers: { "holdfast-node": new URL(url).host }, text };
   };
   const parts = { host: { ...fakeTimeHost, exchange }, timeoutMs: 10_000 };
