@@ -123,9 +123,7 @@ describe("command help", () => {
 
     for (const [args, command] of remoteCommands) {
       const help = helpOf(command).replace(/\s+/g, " ");
-      expect(help, args).toMatch(
-        /--endpoint <url>[\s\S]*127\.0\.0\.1:7400[\s\S]*HOLDFAST_ENDPOINTS/,
-      );
+      expect(help, args).toMatch(/--endpoint <url>[\s\S]*127\.0\.0\.1:7400[\s\S]*HOLDFAST_ENDPOINTS/);
       expect(help, args).toMatch(/--timeout <duration>[\s\S]*default: 30s/);
     }
   });

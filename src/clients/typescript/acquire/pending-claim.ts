@@ -102,6 +102,7 @@ export class PendingClaim {
     const result: DeniedClaim = response.kind === "denied" ? response : { kind: "denied", response };
     if (response.kind === "rejected" && this.#mayOutlive(response.status)) void this.#giveUp();
     else this.#session.recordFinal(result.response);
+    if (response.kind === "ended" && response.claim.reason === "max-hold") this.#reportLoss("max-hold");
     return result;
   }
 
@@ -248,7 +249,13 @@ export class PendingClaim {
     const released = this.#giveUp();
     if (session.isOver) return { kind: "session-over" };
     void released.then(() => session.acknowledgeSoon());
+    this.#reportLoss(loss.reason);
     throw loss;
+  }
+
+  /** The caller is about to learn of the loss, so the named holder's next acquire must not fail with it again. */
+  #reportLoss(reason: string): void {
+    if (this.#session.kind === "named") this.#session.report({ claimId: this.#claimId }, reason);
   }
 
   async #giveUp(): Promise<void> {

@@ -139,3 +139,17 @@ describe("a release", () => {
     expect(app.sent("DELETE claims").at(-1)?.atMs).toBeLessThan(15_000);
   });
 });
+
+it.each([90, 2_000])(
+  "a named holder that learns of its max-hold with a grant delayed by %d ms is not told of that loss again",
+  async (responseDelayMs) => {
+    const application = new VirtualApplication(world, { as: "pipeline" });
+    const { holdfast } = application;
+    application.faults = ({ body }) => ("maxHoldMs" in body ? { responseDelayMs } : undefined);
+    const late = world.until(holdfast.withLock("a", { maxHoldMs: 30 }, () => 1));
+    await expect(late).rejects.toMatchObject({ code: "lock-lost", reason: "max-hold" });
+    application.faults = undefined;
+
+    expect(await world.until(holdfast.withLock("a", () => 2))).toBe(2);
+  },
+);
