@@ -84,11 +84,11 @@ export function formatBlockers(obstacles: Obstacles): readonly string[] {
 }
 
 type Obstacles = Pick<PartialProblem, "blockedBy" | "availableInMs" | "delayedBy" | "reason">;
-type Delay = Pick<LockView, "availableInMs" | "delayedBy">;
+type Delay = Pick<Obstacles, "availableInMs" | "delayedBy" | "reason"> & Pick<LockView, "handBacks">;
 
 /**
  * If a hold ended for one of these reasons, the lock stays unavailable only for its remaining `--at-least`
- * time.
+ * time, or until its holder's steps have stopped, which is a hand-back.
  */
 const cleanEndReasons: ReadonlySet<string> = new Set(["released", "session-closed"]);
 
@@ -96,7 +96,8 @@ const cleanEndReasons: ReadonlySet<string> = new Set(["released", "session-close
  * Formats the remaining minimum hold time: `unavailable for another 57s (--at-least of billing@host)`.
  * Returns undefined unless that time is the reason why the lock is unavailable.
  */
-export function formatAtLeast({ availableInMs, delayedBy }: Delay): string | undefined {
+export function formatAtLeast({ availableInMs, delayedBy, reason, handBacks }: Delay): string | undefined {
+  if (reason === "hand-back" || handBacks?.length) return undefined;
   if (availableInMs === undefined || delayedBy === undefined || !cleanEndReasons.has(delayedBy.reason))
     return undefined;
   return `unavailable for another ${age(availableInMs)} (--at-least of ${formatClient(delayedBy)})`;

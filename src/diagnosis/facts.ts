@@ -60,5 +60,6 @@ const normalEnds: ReadonlySet<string> = new Set(["released", "session-closed"]);
 
 /** For a lock in lock-delay, returns true if the last holder may still assume that it holds the lock. */
 export function isAfterLoss(item: NamedView): boolean {
-  return !("lock" in item) || item.delayedBy === undefined || !normalEnds.has(item.delayedBy.reason);
+  if (!("lock" in item) || item.handBacks?.length) return true;
+  return item.delayedBy === undefined || !normalEnds.has(item.delayedBy.reason);
 }
