@@ -94,6 +94,13 @@ export class ClientProxy {
     this.reset();
   }
 
+  /** Makes the node advertise another URL, whose port must have five digits. Returns the proxy's own. */
+  advertise(nodeUrl: string, url: string): string {
+    const own = this.urlOf(nodeUrl);
+    this.#urls.set(nodeUrl, url);
+    return own;
+  }
+
   urlOf(nodeUrl: string): string {
     return this.#urls.get(nodeUrl) ?? nodeUrl;
   }

@@ -110,10 +110,12 @@ export const budgets: readonly Scenario[] = [
     isCostly: true,
     needs: ["failover"],
     async run(scene) {
-      const dropped = await scene.cluster.spareAddresses(3);
+      const dropped = await scene.cluster.spareAddresses(2);
       scene.defer(await dropPacketsAt(dropped.map((address) => Number(address.split(":")[1]))));
       const nodeUrls = [...dropped.map((address) => `http://${address}`), scene.cluster.node("n1").url];
-      const { client } = await scene.client({ nodeUrls, timeoutMs: 4_000 });
+      const { client, proxy } = await scene.client({ nodeUrls, timeoutMs: 4_000 });
+      for (const [i, address] of dropped.entries())
+        proxy.advertise(scene.cluster.node(`n${i + 2}`).url, `http://${address}`);
 
       const { fence } = await client.lock(scene.name("a"));
 
@@ -125,20 +127,22 @@ export const budgets: readonly Scenario[] = [
     isCostly: true,
     needs: ["failover"],
     async run(scene) {
-      const { hostname, port } = new URL(scene.cluster.node("n1").url);
       const hung = new Set<number>();
       const listen = async (index: number): Promise<string> => {
         const server = createServer((socket) => {
           if (hung.size < 2) hung.add(index);
           if (hung.has(index)) socket.on("error", () => undefined).resume();
-          else pipeline(socket, connect(Number(port), hostname), socket, () => undefined);
+          else pipeline(socket, connect(ports[index] ?? 0, "127.0.0.1"), socket, () => undefined);
         }).listen(0, "127.0.0.1");
         scene.defer(() => void server.close());
         await once(server, "listening");
         return `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
       };
       const nodeUrls = await Promise.all([0, 1, 2].map(listen));
-      const { client } = await scene.client({ nodeUrls, timeoutMs: 10_000 });
+      const { client, proxy } = await scene.client({ nodeUrls, timeoutMs: 10_000 });
+      const ports = scene.cluster.urls.map((url, i) =>
+        Number(new URL(proxy.advertise(url, nodeUrls[i] ?? "")).port),
+      );
 
       const { fence } = await client.lock(scene.name("a"));
 

@@ -101,9 +101,11 @@ public final class BlockingTest {
     leaseMs = 9_000; // Shorter than the limit on a call of the supplier.
     Iterator<String> tokens = List.of("old", "not a token", "new").iterator();
     try (Holdfast client = builder.tokenSupplier(tokens::next).build()) {
-      client.acquire("a");
+      Hold hold = client.acquire("a");
       rejectsOldToken = true;
       awaitRenewals("new");
+      pipe.source().close();
+      hold.close();
     }
   }
 

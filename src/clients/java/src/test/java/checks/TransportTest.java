@@ -168,24 +168,11 @@ public final class TransportTest {
   }
 
   @Test
-  public void fallsBackToPlainHTTPWithoutItsTokenIfAnEndpointWithoutASchemeHasNoTLS() throws Exception {
+  public void sendsNoPlainHTTPIfItHasATokenAndAnEndpointWithoutASchemeHasNoTLS() throws Exception {
     try (MockNode node = new MockNode(request -> request.equals(HANDSHAKE) ? response(400, "") : OK);
         Holdfast client = Holdfast.builder().endpoints("127.0.0.1:" + node.port()).token("hft_secret").build()) {
-      expect(7L, fence(client));
-      expect(HANDSHAKE, node.requests.get(0));
-      expect(false, node.requests.toString().contains("hft_secret"));
-    }
-  }
-
-  @Test
-  public void doesNotFallBackAfterAClosedConnectionOrBytesThatAreNotHTTP() throws Exception {
-    for (String bytes : List.of("", "SSH-2.0-OpenSSH\r\n")) {
-      Queue<String> script = new LinkedList<>(List.of(bytes + THEN_CLOSE, response(400, ""), OK));
-      try (MockNode node = new MockNode(request -> script.remove());
-          Holdfast client = Holdfast.builder().endpoints("127.0.0.1:" + node.port()).token("hft_secret").build()) {
-        fence(client);
-        expect(List.of(HANDSHAKE, HANDSHAKE), node.requests.subList(0, 2));
-      }
+      expectThrows(UnavailableException.class, () -> fence(client));
+      expect(true, node.requests.stream().allMatch(HANDSHAKE::equals));
     }
   }
 
