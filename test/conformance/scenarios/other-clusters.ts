@@ -99,9 +99,12 @@ export const otherClusters: readonly Scenario[] = [
       const { client, proxy } = await scene.client({ spell });
       proxy.divert(urls.slice(0, 1), await startOther(scene));
 
-      await client.request(scene.name("a")).reply;
-
-      expect(await scene.operator.heldUnder(scene.prefix)).toEqual([]);
+      // The other two are a majority, so the first acquire need not wait for that response.
+      let locks = 0;
+      await scene.until("the rejection", async () => {
+        await pause(200);
+        return /two clusters/.test(String((await client.request(scene.name(`${locks++}`)).reply)["message"]));
+      });
     },
   },
   {
