@@ -12,7 +12,7 @@ import { bytesIn, Channels, ErrorReply, ok, type RedisReply, Status } from "./re
 import { encodeReply, type RequestLimits, RequestReader, RespProtocolError, requestLimits } from "./resp.ts";
 import { runScript } from "./script.ts";
 import type { ScriptReference, Scripts } from "./scripts.ts";
-import { bytesOf, type DeferredReply, Transaction, valuesIn, Watched } from "./transaction.ts";
+import { bytesOf, type DeferredReply, Transaction, valuesIn, Watched, watchOverhead } from "./transaction.ts";
 
 /** The node and cluster services that a connection uses. */
 export interface RedisConnectionHost {
@@ -192,10 +192,11 @@ export class RedisConnection {
   }
 
   /** Returns the memory that a queued request keeps alive, apart from its own text. */
-  #bytesReferencedBy([command = "", sha = ""]: readonly string[]): number {
+  #bytesReferencedBy(request: readonly string[]): number {
+    const [command = "", sha = ""] = request;
     const name = command.toUpperCase();
     if (name === "EXEC") return this.#sessionBytes;
-    if (name === "WATCH") return this.#session.watched.bytes;
+    if (name === "WATCH") return (request.length - 1) * watchOverhead;
     const script = name === "EVALSHA" ? this.#host.scripts.find(sha) : undefined;
     return script === undefined || script instanceof ErrorReply ? 0 : script.bytes;
   }
@@ -332,14 +333,10 @@ export class RedisConnection {
       RESET: (me) => me.#become(new RedisSession(), new Status("RESET")),
       QUIT: () => ok,
       SCRIPT: (me, [what = "", ...words]) => me.#script(what.toUpperCase(), words),
-      EVAL: (me, [text = "", ...words]) => evaluation(me.#host.scripts.load(text).script, words),
-      EVALSHA: (me, [sha = "", ...words]) => evaluation(me.#host.scripts.find(sha), words),
+      EVAL: (me, [text = "", ...words]) => me.#evaluate(me.#host.scripts.load(text).script, words),
+      EVALSHA: (me, [sha = "", ...words]) => me.#evaluate(me.#host.scripts.find(sha), words),
       FENCE: (_, [key = "", value]) => fence(key, value),
-      WATCH: (me, keys) => {
-        // Capture the current watch set, because a later EXEC may replace it before this step runs.
-        const { watched } = me.#session;
-        return (space) => watched.add(space, keys);
-      },
+      WATCH: (me, keys) => me.#session.watched.add(keys),
       UNWATCH: (me) => me.#become({ watched: new Watched() }),
       MULTI: (me) => me.#become({ transaction: new Transaction() }),
       DISCARD: (me) => me.#endTransaction("DISCARD"),
@@ -442,6 +439,11 @@ export class RedisConnection {
     return script instanceof ErrorReply ? script : sha;
   }
 
+  #evaluate(script: ScriptReference | ErrorReply, words: readonly string[]): DeferredReply | ErrorReply {
+    if (script instanceof ErrorReply) return script;
+    return this.#session.transaction?.addScript(script) ?? evaluation(script, words);
+  }
+
   #endTransaction(name: "EXEC" | "DISCARD"): DeferredReply | RedisReply {
     const { transaction, watched } = this.#session;
     if (transaction === undefined) return new ErrorReply(`ERR ${name} without MULTI`);
@@ -457,15 +459,14 @@ function mapOf(fields: Readonly<Record<string, string>>): ReadonlyMap<string, Re
 }
 
 function evaluation(
-  script: ScriptReference | ErrorReply,
+  script: ScriptReference,
   [count = "", ...words]: readonly string[],
 ): DeferredReply | ErrorReply {
-  if (script instanceof ErrorReply) return script;
   const keys = /^\d{1,4}$/.test(count) ? Number(count) : Infinity;
   if (keys > words.length) return new ErrorReply("ERR Number of keys can't be greater than number of args");
   const call = { keys: words.slice(0, keys), args: words.slice(keys) };
   return (space) =>
-    runScript(script.compiled(), {
+    runScript(space.compiled(script), {
       ...call,
       execute: (command) => execute(space, command),
       work: (steps) => space.work(steps),

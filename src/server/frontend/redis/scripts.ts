@@ -8,12 +8,13 @@ const scriptBytesMax = 16_384;
  * Maximum total source size of the cached scripts. A compiled script uses up to 64 times as much memory as
  * its source.
  */
-const cacheBytesMax = 262_144;
+export const cacheBytesMax = 262_144;
 
 /** Keeps only the source alive, because a queued request can outlast its script's place in the cache. */
 export interface ScriptReference {
   /** The size of the source. */
   readonly bytes: number;
+  /** Compiles the source on every call once the script has left the cache. */
   compiled(): Script;
 }
 

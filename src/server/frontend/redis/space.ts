@@ -10,8 +10,10 @@ import { isKey, type LiveResource } from "../../../core/locks/records.ts";
 import type { View } from "../../node/contract.ts";
 import { accessDenialOf, hasExpired } from "../listener/authenticate.ts";
 import type { KeyEntry, KeySpace, RedisValue } from "./commands.ts";
+import type { Script } from "./lua.ts";
 import { lockNameOf, storedNameOf } from "./names.ts";
 import { ErrorReply, replyOf } from "./reply.ts";
+import type { ScriptReference } from "./scripts.ts";
 
 interface AccessedKey {
   readonly resource: LiveResource | undefined;
@@ -43,6 +45,7 @@ export class BatchKeySpace implements KeySpace {
   readonly #wallMs: number;
   /** Keys accessed so far, by lock name. */
   readonly #accessed = new Map<string, AccessedKey>();
+  readonly #scripts = new Map<ScriptReference, Script>();
   /** Resource usage of the whole batch: the current total, and the total before the current request. */
   #used = { keys: 0, readBytes: 0, writtenBytes: 0, steps: 0 };
   #usedBefore = { ...this.#used };
@@ -68,6 +71,13 @@ export class BatchKeySpace implements KeySpace {
 
   wallMs(): number {
     return this.#wallMs;
+  }
+
+  /** Compiles a script that has left the cache only once per batch. */
+  compiled(reference: ScriptReference): Script {
+    const script = this.#scripts.get(reference) ?? reference.compiled();
+    this.#scripts.set(reference, script);
+    return script;
   }
 
   get(key: string, isToChange = false): KeyEntry {

@@ -2,11 +2,11 @@
  * Tests one Redis client connection against in-memory keys. Requests that arrive in one write are evaluated
  * together. The replies are sent after the last of those requests has been read.
  */
-import { expect, it } from "vitest";
+import { expect, it, vi } from "vitest";
 import type { Caller } from "../../../../src/api/access.ts";
 import { RedisConnection } from "../../../../src/server/frontend/redis/connection.ts";
 import type { Keys, KeysRequest } from "../../../../src/server/frontend/redis/keys.ts";
-import { Scripts } from "../../../../src/server/frontend/redis/scripts.ts";
+import { type ScriptReference, Scripts } from "../../../../src/server/frontend/redis/scripts.ts";
 import { BatchKeySpace } from "../../../../src/server/frontend/redis/space.ts";
 import type { View } from "../../../../src/server/node/contract.ts";
 
@@ -25,6 +25,7 @@ function open(
   const state = { resources: new Map(), settings: { metadataBytes: 4_096 } };
   const space = new BatchKeySpace({ state, clusterTimeMs: 0 } as unknown as View, 0);
   const queued: KeysRequest[] = [];
+  const scripts = new Scripts(() => undefined);
   let output = "";
   const connection: RedisConnection = new RedisConnection(
     {
@@ -32,7 +33,7 @@ function open(
         submit: (request) => void queued.push(request),
         classOf: (_request, _database) => "ordinary",
       } as Keys,
-      scripts: new Scripts(() => undefined),
+      scripts,
       identify(token) {
         const isKnown = tokens === undefined || (token !== undefined && tokens.includes(token));
         return { caller: isKnown ? known : { grants: [] } };
@@ -69,7 +70,7 @@ function open(
     for (const { flush } of decided) flush();
     return output;
   };
-  return { connection, queued, space, write, runQueued };
+  return { connection, queued, scripts, space, write, runQueued };
 }
 
 /** Returns a function that sends requests in a single write and returns the replies. */
@@ -400,19 +401,57 @@ it("a closed connection keeps only its queued requests, which still run", () => 
   expect(connection.keptBytes).toBe(0);
 });
 
+const watchMany = `WATCH ${Array.from({ length: 50 }, (_, i) => `k${i}`).join(" ")}`;
+
 it.each([
-  ["EXEC", "its transaction", ["MULTI", ...Array<string>(10).fill(`SET k ${"x".repeat(1_000)}`)]],
-  ["EXEC", "the watched keys", [`WATCH ${Array.from({ length: 20 }, (_, i) => `k${i}`).join(" ")}`]],
-  ["WATCH k", "the watched keys", [`WATCH ${Array.from({ length: 20 }, (_, i) => `k${i}`).join(" ")}`]],
-])("a queued %s is charged for %s", (command, _, earlier) => {
-  const { queued, write, runQueued } = open();
-  write(...earlier);
+  ["its commands", ["MULTI", ...Array<string>(10).fill(`SET k ${"x".repeat(1_000)}`)]],
+  ["its replies", [`CLIENT SETNAME ${"x".repeat(10_000)}`, "MULTI", "CLIENT GETNAME"]],
+  ["the keys of a WATCH that has not run yet", [watchMany, "MULTI"]],
+])("a queued EXEC is charged for %s", (_, earlier) => {
+  const { queued, write } = open();
+
+  write(...earlier, "EXEC");
+
+  expect(queued.at(-1)?.bytes).toBeGreaterThan(10_000);
+});
+
+it("a queued WATCH is charged for its own keys, and keeps no values", () => {
+  const { connection, queued, write, runQueued } = open();
+  write(`SET big ${"x".repeat(4_000)}`, "WATCH big");
   runQueued();
-  if (command === "EXEC" && earlier[0] !== "MULTI") write("MULTI");
+  expect(connection.keptBytes).toBeLessThan(1_000);
 
-  write(command);
+  write(watchMany, "WATCH other");
 
-  expect(queued.map(({ bytes }) => bytes > 10_000)).toEqual([true]);
+  expect(queued.map(({ bytes }) => bytes > 10_000)).toEqual([true, false]);
+});
+
+it("EXEC aborts if its WATCH was rejected without running", () => {
+  const { queued, write, runQueued } = open();
+  write("WATCH k", "MULTI", "SET k v", "EXEC");
+
+  queued.shift()?.onReply("rejected");
+
+  expect(runQueued()).toMatch(/\+QUEUED\r\n\$-1\r\n$/);
+});
+
+it("a transaction is charged for a script once, and compiles it once after it has left the cache", () => {
+  const { queued, scripts, write, runQueued } = open();
+  const { sha, script } = scripts.load(`return(7)--${"x".repeat(16_000)}`);
+  const compiled = vi.spyOn(script as ScriptReference, "compiled");
+  write("MULTI", ...Array<string>(100).fill(`EVALSHA ${sha} 0`), "EXEC", "SCRIPT FLUSH");
+
+  expect(queued[0]?.bytes).toSatisfy((bytes: number) => bytes > 76_000 && bytes < 80_000);
+  expect(runQueued()).toContain(`*100\r\n${":7\r\n".repeat(100)}`);
+  expect(compiled).toHaveBeenCalledOnce();
+});
+
+it("a transaction aborts if its distinct scripts exceed the size of the cache", () => {
+  const calls = Array.from({ length: 17 }, (_, i) => `EVAL return(${i})--${"x".repeat(16_000)} 0`);
+  const send = connect();
+
+  expect(send("MULTI", ...calls.slice(1), "EXEC")).toMatch(/:16\r\n$/);
+  expect(send("MULTI", ...calls, "EXEC")).toMatch(/\+QUEUED\r\n-ERR [^\r]*\r\n-EXECABORT [^\r]*\r\n$/);
 });
 
 it("a queued EVALSHA is charged for its script's source, and runs after the script has left the cache", () => {
