@@ -47,19 +47,18 @@ it("a node whose memory budget is full accepts work again with more memory", asy
   expect(await cli("cluster status")).not.toContain("memory-full");
 });
 
-it("a node that is full of ended claims accepts work again once rememberedClaims is lowered", async () => {
+it("a node forgets the ended claims with free-form IDs that do not fit", async () => {
   const { cli, session, metrics } = await start(64);
-  await cli("cluster settings set rememberedClaimsPerSession 5000");
-  for (let i = 0; i < 12; i++)
+  await cli("cluster settings set rememberedClaimsPerSession 50000");
+
+  for (let i = 0; i < 40; i++)
     await session.acquire(250, (id) => ({ lock: "busy", claimId: `${id}x`, owner: id }));
-  expect(await fill(() => session.acquire(250))).toBe("claims");
-  expect(await cli("cluster status")).toMatch(
-    /ended-claims [12]\.\d+ MiB.*2999 claims remembered.*memory-full/s,
-  );
 
-  await cli("cluster settings set rememberedClaims 500");
-
-  await expect.poll(metrics).toContain("holdfast_remembered_claims 500\n");
+  const share = async () =>
+    Number(/state_bytes{kind="ended-claims"} (\d+)/.exec(await metrics())?.[1]) / 2 ** 20 / 5.33;
+  await expect.poll(share).toBeLessThan(1);
+  expect(await share()).toBeGreaterThan(0.8);
+  expect(await cli("cluster status")).not.toContain("memory-");
   await cli("run job -- true");
 });
 

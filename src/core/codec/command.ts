@@ -196,7 +196,7 @@ const commands = new Kinds<UnstampedCommand>(
     "report-job": { ...claimFields, report: jobReport, attemptId: added(id) },
     "remove-job": { name },
     "end-hand-back": { name, fence: count, note },
-    "forget-claims": { count },
+    "forget-claims": { count, freeFormCount: added(count) },
     "start-attempt": {
       ...claimFields,
       attemptId: id,

@@ -106,6 +106,8 @@ export interface ForgetClaimsCommand {
   readonly kind: "forget-claims";
   /** How many numbered claims to forget, besides the claims that exceed `rememberedClaims`. */
   readonly count: number;
+  /** How many claims with free-form IDs to forget. Undefined before `forgetFreeFormVersion`. */
+  readonly freeFormCount?: number | undefined;
 }
 
 export interface OpenSessionCommand {

@@ -546,6 +546,8 @@ interface Remembered {
   readonly numberedBytes: number;
   /** Returns the IDs of the oldest numbered claims, except those whose fencing token passes `isKept`. */
   oldestNumbered(count: number, isKept: (fence: number) => boolean): readonly string[];
+  /** Like `oldestNumbered`, for all other IDs. It also skips the older numbered claims, one by one. */
+  oldestFreeForm(count: number, isKept: (fence: number) => boolean): readonly string[];
   ids(): Iterable<string>;
   /** Returns the claim that was granted with this fencing token. */
   withFence(fence: number): Claim | undefined;

@@ -112,3 +112,6 @@ export const defaultTtlVersion = 15;
 
 /** First version with `raise-fence`. */
 export const raiseFenceVersion = 15;
+
+/** First version in which `forget-claims` can take claims with free-form IDs. */
+export const forgetFreeFormVersion = 15;

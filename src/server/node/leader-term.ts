@@ -37,7 +37,7 @@ import {
   exceedsBudget,
   exceedsQuorumBudget,
   exceedsTextLimit,
-  forgetProposal,
+  forgetProposals,
   type PendingLoad,
   type QuorumBudget,
   quorumBudgetOf,
@@ -118,7 +118,7 @@ export class LeaderTerm {
   #isBootstrapProposed = false;
   #isVersionProposed = false;
   #fenceFloor: "due" | "deferred" | "proposed" = "due";
-  #isForgetProposed = false;
+  #pendingForgets = 0;
   #forgetCheckAt = 0;
   #quorumBudget: QuorumBudget | undefined;
 
@@ -349,18 +349,19 @@ export class LeaderTerm {
   }
 
   #maybeForgetClaims(now: number): void {
-    if (this.#isForgetProposed || now < this.#forgetCheckAt || this.#deps.logFullness() === "exhausted")
+    if (this.#pendingForgets > 0 || now < this.#forgetCheckAt || this.#deps.logFullness() === "exhausted")
       return;
-    const quorumBytes = this.#updateQuorumBudget()?.bytes ?? Infinity;
-    const proposal = forgetProposal(this.#state, Math.min(this.#options.limits.stateBytes, quorumBytes));
-    if (proposal === undefined) {
+    const proposals = forgetProposals(
+      this.#state,
+      this.#options.limits.stateBytes,
+      this.#updateQuorumBudget(),
+    );
+    if (proposals.length === 0) {
       this.#forgetCheckAt = now + forgetRecheckMs;
       return;
     }
-    this.#isForgetProposed = true;
-    this.#queue.add(proposal, () => {
-      this.#isForgetProposed = false;
-    });
+    this.#pendingForgets = proposals.length;
+    for (const proposal of proposals) this.#queue.add(proposal, () => void this.#pendingForgets--);
     this.#deps.requestTurn();
   }
 

@@ -3,7 +3,7 @@
  * leader enforces it; followers apply everything.
  */
 import type { KeyChange } from "../../core/locks/commands.ts";
-import { oldestForgettable } from "../../core/locks/limits/forget-claims.ts";
+import { forgetCountMax, oldestForgettable } from "../../core/locks/limits/forget-claims.ts";
 import {
   claimTextLength,
   commandTextLength,
@@ -17,7 +17,7 @@ import {
 } from "../../core/locks/limits/memory-usage.ts";
 import { noteNameOf } from "../../core/locks/notes/note-store.ts";
 import type { ReadableState } from "../../core/locks/records.ts";
-import { forgetClaimsVersion } from "../../core/locks/versions.ts";
+import { forgetClaimsVersion, forgetFreeFormVersion } from "../../core/locks/versions.ts";
 import type { Proposal } from "./contract.ts";
 import type { NodeLimits } from "./host.ts";
 
@@ -45,6 +45,12 @@ const tokenShareMax = 0.9;
 const smallShareMax = 1 / 20;
 /** The newest numbered claims are kept even in a full state, because their clients may still be retrying. */
 const reclaimableShareMin = 1 / 16;
+/** Notes and ended sessions never displace this much of the claims with free-form IDs. */
+const freeFormShareMin = 1 / 8;
+/** Free-form claims exceed their limit by this much of the budget only under a leader with more memory. */
+const freeFormExcessShareMax = 1 / 4;
+/** Together, these entries forget more claims than the proposals that can be queued before them can add. */
+const forgetEntriesMax = 32;
 
 /**
  * Returns the bytes that count against the budget. Numbered ended claims do not, because the leader forgets them as
@@ -58,10 +64,29 @@ function keptBytes(state: ReadableState): number {
   return retainedBytes(state) - state.remembered.numberedBytes;
 }
 
+function freeFormBytes({ remembered }: ReadableState): number {
+  return remembered.bytes - remembered.numberedBytes;
+}
+
+/**
+ * Returns how much memory the claims with free-form IDs may keep. Only they can reject their delayed duplicates, so
+ * they get all that is free, and live records displace only the part that `usedBytes` does not count.
+ */
+function freeFormBytesMax(state: ReadableState, budgetBytes: number, isQuorumFull = false): number {
+  if (state.version < forgetFreeFormVersion) return Infinity;
+  const numberedBytes = Math.min(state.remembered.numberedBytes, reclaimableShareMin * budgetBytes);
+  const freeBytes = isQuorumFull ? 0 : budgetBytes - liveBytes(state) - numberedBytes;
+  const otherBytes = keptBytes(state) - freeFormBytes(state);
+  const keptBytesMax = Math.max(freeBytes, retainedShareMax * budgetBytes);
+  return Math.max(keptBytesMax - otherBytes, freeFormShareMin * budgetBytes);
+}
+
 /** Returns the used fraction of the limit that is closer to being reached. */
 export function fullnessOf(state: ReadableState, { stateBytes, textLength }: StateLimits): number {
+  const excessBytes = freeFormBytes(state) - freeFormBytesMax(state, stateBytes);
   // Notes alone can fill the budget only under a leader with more memory.
   return Math.max(
+    excessBytes > freeFormExcessShareMax * stateBytes ? 1 : 0,
     usedBytes(state, stateBytes) / stateBytes,
     state.noteBytes / stateBytes,
     state.textLength / textLength,
@@ -141,21 +166,38 @@ function shareOf({ tokens }: ReadableState, realm: string): number {
   return realm === tokenlessRealm || (realm === redisRealm && tokens.size === 0) ? 1 : tokenShareMax;
 }
 
-/** Returns the command that brings the remembered claims closer to their setting and to the budget, if needed. */
-export function forgetProposal(state: ReadableState, budgetBytes: number): Proposal | undefined {
+/** Returns the commands that bring the remembered claims closer to their setting and to the budget, if needed. */
+export function forgetProposals(
+  state: ReadableState,
+  ownBytes: number,
+  quorumBudget?: QuorumBudget,
+): readonly Proposal[] {
   const { version, settings, remembered } = state;
-  if (version < forgetClaimsVersion || settings === undefined) return undefined;
-  if (remembered.weight > settings.rememberedClaims) return { kind: "forget-claims", count: 0 };
-  const { numberedBytes, numberedSize } = remembered;
-  const bytesMax = Math.max(
-    budgetBytes - liveBytes(state) - keptBytes(state),
-    reclaimableShareMin * budgetBytes,
+  if (version < forgetClaimsVersion || settings === undefined) return [];
+  if (remembered.weight > settings.rememberedClaims) return [{ kind: "forget-claims", count: 0 }];
+  const budgetBytes = Math.min(ownBytes, quorumBudget?.bytes ?? Infinity);
+  const { numberedBytes, numberedSize, size } = remembered;
+  const freeBytes = budgetBytes - liveBytes(state) - keptBytes(state);
+  const numbered = excessOf(
+    numberedSize,
+    numberedBytes,
+    Math.max(freeBytes, reclaimableShareMin * budgetBytes),
   );
-  if (numberedBytes <= bytesMax) return undefined;
-  // Frees a little more than needed, so that not every tick costs an entry.
-  const count = Math.ceil(numberedSize * (1 - (0.95 * bytesMax) / numberedBytes));
+  const bytesMax = freeFormBytesMax(state, budgetBytes, quorumBudget !== undefined);
+  const freeForm = excessOf(size - numberedSize, freeFormBytes(state), bytesMax);
   // A claim with a barrier stays. An entry that forgot nothing would be proposed again and again.
-  return oldestForgettable(state, 1).length > 0 ? { kind: "forget-claims", count } : undefined;
+  if (oldestForgettable(state, Math.min(numbered, 1), Math.min(freeForm, 1)).length === 0) return [];
+  const length = Math.min(forgetEntriesMax, Math.ceil(Math.max(numbered, freeForm) / forgetCountMax));
+  return Array.from({ length }, (_, i) => ({
+    kind: "forget-claims",
+    count: Math.max(0, numbered - i * forgetCountMax),
+    ...(freeForm > i * forgetCountMax && { freeFormCount: freeForm - i * forgetCountMax }),
+  }));
+}
+
+/** Returns how many claims to forget. That is a little more than needed, so that not every tick costs an entry. */
+function excessOf(count: number, bytes: number, bytesMax: number): number {
+  return bytes <= bytesMax ? 0 : Math.ceil(count * (1 - (0.95 * bytesMax) / bytes));
 }
 
 /** Returns the string length that a proposal may add. A retry adds none, and neither does a Redis key's renewal. */

@@ -13,6 +13,7 @@ import {
   acksVersion,
   attemptsVersion,
   forgetClaimsVersion,
+  forgetFreeFormVersion,
   jobsVersion,
   killGoneVersion,
   latestVersion,
@@ -109,7 +110,11 @@ export class RandomLog {
     if (version >= jobsVersion && chance(0.25)) return this.#jobCommand();
     if (version >= revokeByFenceVersion && chance(0.06)) return this.#commandByFence();
     if (version >= forgetClaimsVersion && chance(0.05))
-      return { kind: "forget-claims", count: between(0, 3) };
+      return {
+        kind: "forget-claims",
+        count: between(0, 3),
+        ...(version >= forgetFreeFormVersion && { freeFormCount: between(0, 3) }),
+      };
     if (what < 50) return { kind: "release", ...this.#pickClaim() };
     if (what < 54) return { kind: "shrink", ...this.#pickClaim(), permits: between(1, 2) };
     if (what < 59) {

@@ -2,10 +2,13 @@
 import { describe, expect, it } from "vitest";
 import { liveBytes, retainedBytes } from "../../../src/core/locks/limits/memory-usage.ts";
 import { newestVersion } from "../../../src/core/locks/machine.ts";
+import { forgetFreeFormVersion } from "../../../src/core/locks/versions.ts";
 import {
   exceedsBudget,
   exceedsTextLimit,
-  forgetProposal,
+  forgetProposals,
+  fullnessOf,
+  quorumBudgetOf,
   usedBytes,
 } from "../../../src/server/node/state-budget.ts";
 import { TestMachine } from "../../core/locks/test-machine.ts";
@@ -108,7 +111,7 @@ describe("numbered ended claims beyond the budget", () => {
     b.release("s", "free-form");
     b.release("s", `${b.session("s").ref}_1`);
 
-    expect(forgetProposal(b.state, 1)).toEqual({ kind: "forget-claims", count: 1 });
+    expect(forgetProposals(b.state, 1)).toMatchObject([{ count: 1 }]);
   });
 
   it("cost no entries while their barriers keep them", () => {
@@ -117,10 +120,75 @@ describe("numbered ended claims beyond the budget", () => {
     const id = `${b.session("s").ref}_1`;
     b.acquire("s", id, { minHoldMs: 1_000 });
     b.release("s", id);
-    expect(forgetProposal(b.state, 1)).toBeUndefined();
+    expect(forgetProposals(b.state, 1)).toEqual([]);
 
     b.advance(1_000);
 
-    expect(forgetProposal(b.state, 1)).toEqual({ kind: "forget-claims", count: 1 });
+    expect(forgetProposals(b.state, 1)).toMatchObject([{ count: 1 }]);
+  });
+});
+
+describe("ended claims with free-form IDs", () => {
+  /** Returns a machine whose free-form claims take this much of the budget. */
+  function withFreeForm(share: number, b = machine()): TestMachine {
+    b.do({ kind: "set-settings", changes: [["rememberedClaimsPerSession", 100_000]] });
+    b.open("s");
+    for (let i = 0; b.state.remembered.bytes < share * budget; i++) b.release("s", `free${i}`);
+    return b;
+  }
+
+  function forget(b: TestMachine): void {
+    for (const proposal of forgetProposals(b.state, budget)) b.do(proposal);
+  }
+
+  const shareOf = ({ state: { remembered } }: TestMachine) =>
+    (remembered.bytes - remembered.numberedBytes) / budget;
+
+  it("stay while forgetting newer numbered claims is enough", () => {
+    const b = withFreeForm(0.9);
+    for (let n = 1; n <= 1_000; n++) b.release("s", `${b.session("s").ref}_${n}`);
+
+    forget(b);
+
+    expect(shareOf(b)).toBeGreaterThanOrEqual(0.9);
+    expect(liveBytes(b.state) + retainedBytes(b.state)).toBeLessThan(budget);
+  });
+
+  it.each([1.1, 5])("are forgotten, oldest first, if they take %d times the budget", (share) => {
+    const b = withFreeForm(share);
+    const before = [...b.state.remembered.ids()];
+
+    forget(b);
+
+    expect(shareOf(b)).toBeCloseTo(0.95, 1);
+    expect([...b.state.remembered.ids()]).toEqual(before.slice(-b.state.remembered.size));
+  });
+
+  it("keep half of the budget during a leak", () => {
+    const b = withFreeForm(0.9);
+    leak(b, "leaky");
+
+    forget(b);
+
+    expect(shareOf(b)).toBeCloseTo(0.5, 1);
+  });
+
+  it("stay during an upgrade", () => {
+    const old = new TestMachine();
+    old.checksEach = false;
+    old.do({ kind: "raise-version", version: forgetFreeFormVersion - 1 });
+
+    expect(forgetProposals(withFreeForm(2, old).state, budget)).toEqual([]);
+  });
+
+  it("make a member report that it is full only if its leader has more memory", () => {
+    const limits = { stateBytes: budget, textLength: Infinity };
+    const [equal, smaller] = [withFreeForm(1.1), withFreeForm(1.3)];
+    expect([equal, smaller].map(({ state }) => fullnessOf(state, limits) >= 0.85)).toEqual([false, true]);
+
+    const quorumBudget = quorumBudgetOf(smaller.state, { count: 0, textLength: 0 });
+    for (const proposal of forgetProposals(smaller.state, 100 * budget, quorumBudget)) smaller.do(proposal);
+
+    expect(fullnessOf(smaller.state, limits)).toBeLessThan(0.85);
   });
 });

@@ -64,6 +64,7 @@ class UnequalCluster extends Scene {
       startJob,
       finishJob,
       acquire,
+      withdraw: (claimId: string) => send(`claims/${claimId}`, {}, "DELETE"),
       renew: () => this.send(token, `sessions/${sessionId}:keepalive`, {}).status,
       /** Leaves a long poll pending. */
       wait: (lock: string) =>
@@ -142,6 +143,19 @@ describe.each([
 });
 
 describe("a small majority under a large leader", () => {
+  it("is not overfilled by ended claims with free-form IDs", () => {
+    const cluster = new UnequalCluster(budgets(small / 8, small / 8, large), 2);
+    const { withdraw, acquire } = cluster.caller("plain");
+
+    for (let i = 0; i < 600; i++) {
+      cluster.advance(25);
+      withdraw(`withdrawn${i}`);
+    }
+
+    expect(cluster.size).toBeLessThan(1.5 / 8);
+    expect(acquire("free")).toBe(200);
+  });
+
   it("is not overfilled by many small consumers", () => {
     const cluster = new UnequalCluster(budgets(small, small, large), 2);
 

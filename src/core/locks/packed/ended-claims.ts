@@ -141,6 +141,13 @@ export class EndedClaims extends ClaimRows<SharedRecord | Claim> {
     return ids;
   }
 
+  oldestFreeForm(count: number, isKept: (fence: number) => boolean): readonly string[] {
+    const ids: string[] = [];
+    for (let at = this.all.oldest; at !== 0 && ids.length < count; at = this.#inAll.newerThan(at))
+      if (!this.#isNumbered(at) && !isKept(this.rows.number(at, fence))) ids.push(this.rows.firstString(at));
+    return ids;
+  }
+
   copyAt(position: number): Claim {
     const shared = this.rows.record(position);
     return isClaim(shared) ? shared : createClaim(shared.session, this.fieldsAt(position, shared), []);

@@ -3,6 +3,7 @@ import { expect, it } from "vitest";
 import { createPrng } from "../../../../src/base/prng.ts";
 import { liveBytes, realmBytes, recordBytes } from "../../../../src/core/locks/limits/memory-usage.ts";
 import { newestVersion } from "../../../../src/core/locks/machine.ts";
+import type { Claim } from "../../../../src/core/locks/records.ts";
 import { imageOf } from "../../../../src/core/locks/snapshot/image.ts";
 import { ImageReader } from "../../../../src/core/locks/snapshot/image-reader.ts";
 import { scaled } from "../../../support/scale.ts";
@@ -10,7 +11,7 @@ import { testSeeds } from "../../../support/seed.ts";
 import { RandomLog } from "../random-logs.ts";
 import { TestMachine } from "../test-machine.ts";
 
-it("forgets exactly the oldest numbered claims without a barrier, and grants none of them again", () => {
+it("forgets exactly the oldest claims of each kind without a barrier, and grants no numbered one again", () => {
   let total = 0;
   for (const seed of testSeeds(scaled(400, 20))) {
     const log = new RandomLog(createPrng(seed, "forget"), newestVersion);
@@ -30,16 +31,14 @@ it("forgets exactly the oldest numbered claims without a barrier, and grants non
       machine.advance(0);
       machine.startTerm();
       const before = Array.from(state.remembered.ids(), (id) => machine.claim(id));
-      const forgotten = before
-        .filter(
-          ({ id, session, grant }) =>
-            id.startsWith(`${session.ref}_`) && !state.barriers.has(grant?.fence ?? 0),
-        )
-        .slice(0, round);
+      const unneeded = before.filter(({ grant }) => !state.barriers.has(grant?.fence ?? 0));
+      const isNumbered = ({ id, session }: Claim): boolean => id.startsWith(`${session.ref}_`);
+      const forgotten = unneeded.filter(isNumbered).slice(0, round);
+      const freeForm = unneeded.filter((claim) => !isNumbered(claim)).slice(0, round % 3);
 
-      machine.do({ kind: "forget-claims", count: round });
+      machine.do({ kind: "forget-claims", count: round, freeFormCount: round % 3 });
 
-      const kept = before.filter((claim) => !forgotten.includes(claim));
+      const kept = before.filter((claim) => !forgotten.includes(claim) && !freeForm.includes(claim));
       expect([...state.remembered.ids()], `seed ${seed}`).toEqual(kept.map(({ id }) => id));
       for (const { id, session } of forgotten)
         expect(machine.acquire(session.id, id).kind, `seed ${seed}`).toMatch(/claim-conflict|session-ended/);
@@ -51,6 +50,23 @@ it("forgets exactly the oldest numbered claims without a barrier, and grants non
     expect(state.remembered, `seed ${seed}`).toMatchObject({ bytes: 0, numberedBytes: 0, numberedSize: 0 });
   }
   expect(total).toBeGreaterThan(0);
+});
+
+it("a duplicate of a forgotten free-form claim is a new claim, which cannot displace a holder", () => {
+  const b = new TestMachine();
+  b.raiseVersion();
+  b.open("s");
+  b.open("other");
+  b.acquire("s", "old");
+  b.release("s", "old");
+  b.acquire("other", "current");
+  b.do({ kind: "forget-claims", count: 0, freeFormCount: 1 });
+
+  b.acquire("s", "old", { waitMs: 1_000 });
+  expect([b.claim("old").state, b.claim("current").state]).toEqual(["waiting", "held"]);
+  b.release("other", "current");
+
+  expect(b.claim("old").grant?.fence).toBeGreaterThan(b.claim("current").grant?.fence ?? Infinity);
 });
 
 it("a repeated kill still ends the hand-backs of a session whose waiter was forgotten", () => {
