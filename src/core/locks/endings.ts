@@ -11,7 +11,7 @@ import { endAttemptsLeasedBy, endAttemptsOf } from "./jobs/attempt-ends.ts";
 import { recordHoldEnd } from "./jobs/hold-reports.ts";
 import {
   countSession,
-  countUnseenEnds,
+  countUnseenEnd,
   dropMetadata,
   dropSessionMetadata,
   withoutBlockerMetadata,
@@ -179,8 +179,10 @@ export function endSession(
   session.end = { reason, at, wallMs: state.wallMs, revision: state.revision, note };
   let isLost = session.unseenEnds.length > 0;
   // An ended session receives no more notifications, so stop waiting for it to acknowledge its ended claims.
-  for (const claim of session.unseenEnds) rememberEnded(state, claim);
-  countUnseenEnds(state, session, -session.unseenEnds.length);
+  for (const claim of session.unseenEnds) {
+    countUnseenEnd(state, claim, -1);
+    rememberEnded(state, claim);
+  }
   session.unseenEnds = [];
   state.sessions.delete(session.id);
   addTokenUsage(state, session.realm, "sessions", -1);
@@ -294,7 +296,7 @@ export function endClaim(
   const mustNotify = isHandedBack || isHolderGone || (details.isUndelivered === true && !isNoLoss);
   if (mustNotify && session.end === undefined) {
     session.unseenEnds.push(claim);
-    countUnseenEnds(state, session, 1);
+    countUnseenEnd(state, claim, 1);
   } else rememberEnded(state, claim);
 }
 

@@ -723,8 +723,11 @@ export interface MachineState {
    * Derived from the records, so snapshots omit it.
    */
   textLength: number;
-  /** The memory of live records, as if no hold were packed. Derived, so snapshots omit it. */
-  readonly recordBytes: { sessions: number; claims: number; barriers: number };
+  /** The memory of records, as if no hold were packed. Derived, so snapshots omit it. */
+  readonly recordBytes: Record<
+    "sessions" | "claims" | "barriers" | "semaphores" | "tokens" | "tombstones",
+    number
+  >;
   /** `recordBytes` and `textLength` by realm (`realmOfSession`). Realms without records are absent. */
   readonly realmMemory: Map<string, { bytes: number; textLength: number }>;
   /** Approximate memory used by all notes (`noteBytes`). Derived from the notes, so snapshots omit it. */

@@ -8,6 +8,7 @@ import { lostOutcome } from "./claims.ts";
 import type { EndHandBackCommand, RevokeCommand } from "./commands.ts";
 import { endClaim, isLost } from "./endings.ts";
 import { endDueAround } from "./expiry.ts";
+import { countClaim } from "./limits/memory-usage.ts";
 import { markDeadline } from "./live-claims.ts";
 import type { Outcome } from "./outcomes.ts";
 import { isKey, type MachineState, type Touched } from "./records.ts";
@@ -30,7 +31,9 @@ export function revoke(state: MachineState, command: RevokeCommand, touched: Tou
     return { kind: "revoked", claim };
   }
   const until = Math.min(state.now + inMs, claim.revocation?.until ?? Infinity);
+  countClaim(state, claim, -1);
   claim.revocation = { until, note, isGone: isGone || claim.revocation?.isGone === true };
+  countClaim(state, claim, 1);
   if (claim.state === "waiting" || until <= state.now)
     endClaim(state, claim, { reason: "revoked", at: state.now }, touched);
   else {

@@ -16,7 +16,7 @@ import {
 import { indexWaiter } from "./deadlocks/wait-index.ts";
 import { countTtl, endSession, isLost, isNamedHolderSession, rememberEnded } from "./endings.ts";
 import { endDueAround, endDueOf, quotaAfterSweep } from "./expiry.ts";
-import { countSession, countUnseenEnds } from "./limits/memory-usage.ts";
+import { countSession, countUnseenEnd } from "./limits/memory-usage.ts";
 import { addTokenUsage, tokenOfRealm, tokenQuota } from "./limits/quotas.ts";
 import type { KeepAliveOutcome, Outcome, SessionEnded, SessionUnknown } from "./outcomes.ts";
 import { indexOwner } from "./owners.ts";
@@ -247,8 +247,8 @@ export function keepAlive(state: MachineState, item: KeepAliveItem, touched: Tou
       // it in advance.
       const isKnownToAll = claim.end?.reason !== "revoked" || !isNamedHolderSession(state, session.id);
       if (isKnownToAll) acknowledgeEnd(state, claim, touched);
+      countUnseenEnd(state, claim, -1);
       rememberEnded(state, claim);
-      countUnseenEnds(state, session, -1);
     }
     session.unseenEnds = session.unseenEnds.filter(({ revision }) => revision > item.seen);
   }

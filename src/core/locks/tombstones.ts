@@ -3,7 +3,7 @@
  * for as long as its next step can come, so that no number of other sessions can displace it. See Guarantees §2, §9.
  */
 import { present } from "../../base/assert.ts";
-import { countSession, realmOfSession } from "./limits/memory-usage.ts";
+import { countSession, countTombstone, realmOfSession } from "./limits/memory-usage.ts";
 import type { Outcome } from "./outcomes.ts";
 import { type MachineState, type Session, tokenNameIn } from "./records.ts";
 import { keptLossesVersion } from "./versions.ts";
@@ -17,6 +17,7 @@ function isKeptApart({ version }: MachineState, { end }: Session): boolean {
 
 export function addTombstone(state: MachineState, session: Session): void {
   state.tombstones.set(session.id, session);
+  countTombstone(state, session, isKeptApart(state, session), 1);
   if (!isKeptApart(state, session)) return void state.ended.add(session);
   state.lostHolders.add(session);
   state.lostHoldersByRealm.add(realmOfSession(session), session);
@@ -25,6 +26,7 @@ export function addTombstone(state: MachineState, session: Session): void {
 
 export function removeTombstone(state: MachineState, session: Session): void {
   state.tombstones.delete(session.id);
+  countTombstone(state, session, state.lostHolders.has(session), -1);
   if (!state.lostHoldersByRealm.remove(realmOfSession(session), session))
     return void state.ended.remove(session);
   state.lostHolders.remove(session);

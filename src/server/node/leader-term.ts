@@ -8,6 +8,7 @@ import { commandBytesMax, decodeCommand, encodeStamped } from "../../core/codec/
 import { DecodeError } from "../../core/codec/entry.ts";
 import type { Command, KeepAliveItem } from "../../core/locks/commands.ts";
 import { nextDeadline } from "../../core/locks/expiry.ts";
+import { commandExtraBytes } from "../../core/locks/limits/memory-usage.ts";
 import { hasBootstrapped, timeLogIntervalMs } from "../../core/locks/machine.ts";
 import type { KeepAliveOutcome, Outcome } from "../../core/locks/outcomes.ts";
 import type { Claim, ClaimChange, MachineState } from "../../core/locks/records.ts";
@@ -114,6 +115,7 @@ export class LeaderTerm {
   readonly #afterTakeover: (() => void)[] = [];
   /** The total string length of the proposals that are not applied yet. */
   #pendingTextLength = 0;
+  #pendingExtraBytes = 0;
   #isTimeProposed = false;
   #isBootstrapProposed = false;
   #isVersionProposed = false;
@@ -207,9 +209,12 @@ export class LeaderTerm {
       (quorumBudget !== undefined && exceedsQuorumBudget(this.#state, proposal, pending, quorumBudget))
     )
       return reply({ kind: "overloaded", reason: "claims" });
+    const extraBytes = commandExtraBytes(proposal);
     this.#pendingTextLength += textLength;
+    this.#pendingExtraBytes += extraBytes;
     const waiter: ProposalCallback = (result) => {
       this.#pendingTextLength -= textLength;
+      this.#pendingExtraBytes -= extraBytes;
       reply(result.kind === "applied" ? result : this.#toFailureReply(result));
     };
     if (this.#handOffs?.mayDefer(this.#state, proposal, this.#pending.size) === true)
@@ -219,7 +224,11 @@ export class LeaderTerm {
   }
 
   #pendingLoad(): PendingLoad {
-    return { count: this.#queue.size + this.#pending.size, textLength: this.#pendingTextLength };
+    return {
+      count: this.#queue.size + this.#pending.size,
+      textLength: this.#pendingTextLength,
+      extraBytes: this.#pendingExtraBytes,
+    };
   }
 
   #updateQuorumBudget(): QuorumBudget | undefined {

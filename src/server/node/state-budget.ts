@@ -13,6 +13,7 @@ import {
   recordBytes,
   redisRealm,
   retainedBytes,
+  tokenBytes,
   tokenlessRealm,
 } from "../../core/locks/limits/memory-usage.ts";
 import { noteNameOf } from "../../core/locks/notes/note-store.ts";
@@ -27,6 +28,8 @@ export type StateLimits = Pick<NodeLimits, "stateBytes" | "textLength">;
 export interface PendingLoad {
   readonly count: number;
   readonly textLength: number;
+  /** The sum of their `commandExtraBytes`. */
+  readonly extraBytes: number;
 }
 
 /** Members report that they are full, not their budgets. The state's size when a quorum ran out stands in for those. */
@@ -49,6 +52,8 @@ const reclaimableShareMin = 1 / 16;
 const freeFormShareMin = 1 / 8;
 /** Free-form claims exceed their limit by this much of the budget only under a leader with more memory. */
 const freeFormExcessShareMax = 1 / 4;
+/** An operator may need a new access token to free memory. The number of tokens bounds what these take. */
+const smallTokenBytesMax = 2_048;
 /** Together, these entries forget more claims than the proposals that can be queued before them can add. */
 const forgetEntriesMax = 32;
 
@@ -109,8 +114,8 @@ export function exceedsBudget(
   return own >= shareOf(state, realm) * (budgetBytes - others);
 }
 
-function bytesOf({ count, textLength }: PendingLoad): number {
-  return count * recordBytes.unpackedClaim + 2 * textLength;
+function bytesOf({ count, textLength, extraBytes }: PendingLoad): number {
+  return count * recordBytes.unpackedClaim + 2 * textLength + extraBytes;
 }
 
 export function quorumBudgetOf(state: ReadableState, pending: PendingLoad): QuorumBudget {
@@ -156,7 +161,7 @@ export function exceedsTextLimit(
 
 function proposerOf({ sessions }: ReadableState, proposal: Proposal): string {
   if (proposal.kind === "open-session") return proposal.realm ?? tokenlessRealm;
-  if (!("sessionId" in proposal)) return redisRealm;
+  if (!("sessionId" in proposal)) return proposal.kind === "change-keys" ? redisRealm : tokenlessRealm;
   const session = sessions.get(proposal.sessionId);
   return session === undefined ? tokenlessRealm : realmOfSession(session);
 }
@@ -219,6 +224,14 @@ function replacedLength({ resources }: ReadableState, { name, effect }: KeyChang
 function addsRecords(state: ReadableState, proposal: Proposal): boolean {
   if (proposal.kind === "open-session") return !state.sessions.has(proposal.sessionId);
   if (proposal.kind === "acquire") return state.claims.get(proposal.claimId) === undefined;
+  if (proposal.kind === "set-semaphore") {
+    const known = state.resources.get(proposal.name);
+    return known === undefined || (known.kind === "semaphore" && !known.isSet);
+  }
+  if (proposal.kind === "set-token") {
+    const known = state.tokens.get(proposal.name);
+    return tokenBytes(proposal) > Math.max(smallTokenBytesMax, known === undefined ? 0 : tokenBytes(known));
+  }
   return addsKeys(proposal);
 }
 

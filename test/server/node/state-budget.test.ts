@@ -36,7 +36,7 @@ const opening = (realm?: string) =>
   }) as const;
 
 const fits = ({ state }: TestMachine, realm?: string) =>
-  !exceedsBudget(state, opening(realm), { count: 0, textLength: 0 }, budget);
+  !exceedsBudget(state, opening(realm), { count: 0, textLength: 0, extraBytes: 0 }, budget);
 
 /** Acquires locks until the token is rejected, and returns the used fraction of the budget. */
 function leak(b: TestMachine, name: string): number {
@@ -186,9 +186,58 @@ describe("ended claims with free-form IDs", () => {
     const [equal, smaller] = [withFreeForm(1.1), withFreeForm(1.3)];
     expect([equal, smaller].map(({ state }) => fullnessOf(state, limits) >= 0.85)).toEqual([false, true]);
 
-    const quorumBudget = quorumBudgetOf(smaller.state, { count: 0, textLength: 0 });
+    const quorumBudget = quorumBudgetOf(smaller.state, { count: 0, textLength: 0, extraBytes: 0 });
     for (const proposal of forgetProposals(smaller.state, 100 * budget, quorumBudget)) smaller.do(proposal);
 
     expect(fullnessOf(smaller.state, limits)).toBeLessThan(0.85);
+  });
+});
+
+describe("a full state", () => {
+  const token = (name: string, grantCount: number) =>
+    ({
+      kind: "set-token",
+      name,
+      hash: name.padEnd(64, "0"),
+      isNewSecret: true,
+      grants: Array.from({ length: grantCount }, (_, i) => [`${i}/`, "read"] as const),
+      expiresWallMs: undefined,
+    }) as const;
+  const semaphore = (name: string) => ({ kind: "set-semaphore", name, capacity: 2 }) as const;
+
+  it("rejects new semaphores and large access tokens, but not small tokens or changes that add nothing", () => {
+    const b = machine();
+    b.do(token("known", 64));
+    b.do(semaphore("known"));
+    const proposals = [
+      semaphore("new"),
+      token("new", 64),
+      semaphore("known"),
+      token("known", 64),
+      token("new", 2),
+    ];
+
+    const pending = { count: 0, textLength: 0, extraBytes: 0 };
+    const rejected = proposals.map((proposal) => exceedsBudget(b.state, proposal, pending, 1_000));
+
+    expect(rejected).toEqual([true, true, false, false, false]);
+  });
+
+  it("is not overfilled by a burst of sessions with many metadata keys", () => {
+    const fixture = new DriverFixture({ stateBytes: budget }).lead();
+    const metadata = Array.from({ length: 500 }, (_, i) => [`${100 + i}`, ""] as const);
+
+    for (let i = 0; i < 50; i++) {
+      const sessionId = `s${i}`.padEnd(16, "-");
+      fixture.node.propose(
+        { ...opening(), sessionId, sessionRef: sessionId, ttlMs: 60_000, metadata },
+        () => undefined,
+      );
+    }
+    fixture.settle();
+
+    expect(usedBytes(fixture.node.staleView().state, budget) / budget).toSatisfy(
+      (used: number) => used > 0.9 && used < 1.2,
+    );
   });
 });

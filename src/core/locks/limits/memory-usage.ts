@@ -17,6 +17,7 @@ import {
   type MachineState,
   type ReadableState,
   type Session,
+  type Token,
 } from "../records.ts";
 import { bareTombstonesVersion, sharesVersion } from "../versions.ts";
 
@@ -29,10 +30,10 @@ export function sessionTextLength({ label, metadata }: Pick<Session, "label" | "
 
 /** Returns the length of a claim's strings, in UTF-16 code units. */
 export function claimTextLength(
-  { owner = "", metadata }: Pick<ClaimTerms, "owner" | "metadata">,
+  { owner = "", latest = "", metadata }: Pick<ClaimTerms, "owner" | "latest" | "metadata">,
   requests: readonly Named[] = [],
 ): number {
-  return owner.length + lengthOf(metadata) + extraResourcesLength(requests);
+  return owner.length + latest.length + lengthOf(metadata) + extraResourcesLength(requests);
 }
 
 type Named = Pick<LiveResource, "name">;
@@ -77,6 +78,12 @@ export function commandTextLength(command: UnstampedCommand): number {
   }
 }
 
+/** Returns the memory of a command's metadata keys or grants, which its string length does not show. */
+export function commandExtraBytes(command: UnstampedCommand): number {
+  if (command.kind === "set-token") return tokenBytes(command);
+  return "metadata" in command ? command.metadata.length * recordBytes.metadataPair : 0;
+}
+
 /** Measured bytes per record, excluding strings. `test/core/locks/limits/memory-usage.slow.test.ts` checks them. */
 export const recordBytes = {
   packedHold: 240,
@@ -91,9 +98,14 @@ export const recordBytes = {
   /** The request and terms of a remembered claim. Consecutive claims of a session share them if they are equal. */
   rememberedRequest: 250,
   rejection: 130,
-  blocker: 40,
+  blocker: 100,
   /** A remembered claim that does not fit in a row. */
   rememberedWhole: 350,
+  rememberedResource: 100,
+  semaphore: 500,
+  token: 500,
+  /** The outcome that is stored with a hold until it ends, with the longest job key. */
+  report: 400,
 } as const;
 
 /** The realms charged for records without an access token. Neither can be a token's realm or name. */
@@ -106,29 +118,62 @@ export function realmOfSession({ id, realm }: Pick<Session, "id" | "realm">): st
 }
 
 /** Adds a live claim to the state's totals, or removes it. */
-export function countClaim(
-  state: MachineState,
-  { id, session, requested, terms }: Claim,
-  delta: 1 | -1,
-): void {
-  const pairs = terms.metadata.length;
-  const bytes =
-    recordBytes.unpackedClaim +
-    2 * (id.length + (requested[0]?.name.length ?? 0)) +
-    (terms.owner === undefined && pairs === 0 ? 0 : recordBytes.terms) +
-    pairs * recordBytes.metadataPair;
+export function countClaim(state: MachineState, claim: Claim, delta: 1 | -1): void {
+  const length = claimTextLength(claim.terms, claim.requested);
   state.recordBytes.claims += charge(
     state,
-    realmOfSession(session),
-    delta * bytes,
-    delta * claimTextLength(terms, requested),
+    realmOfSession(claim.session),
+    delta * bareBytes(claim),
+    delta * length,
   );
 }
 
-/** Adds claims that enter a session's `unseenEnds` to the state's totals, or removes those that leave it. */
-export function countUnseenEnds(state: MachineState, session: Session, delta: number): void {
-  if (delta !== 0)
-    state.recordBytes.claims += charge(state, realmOfSession(session), delta * recordBytes.unpackedClaim, 0);
+/** Returns a claim's memory, apart from what `claimTextLength` covers. */
+function bareBytes({ id, requested, terms, revocation }: Claim): number {
+  const pairs = terms.metadata.length;
+  return (
+    recordBytes.unpackedClaim +
+    2 * (id.length + (requested[0]?.name.length ?? 0) + (revocation?.note.length ?? 0)) +
+    (terms.owner === undefined && terms.latest === undefined && pairs === 0 ? 0 : recordBytes.terms) +
+    pairs * recordBytes.metadataPair
+  );
+}
+
+/** Adds a claim that enters its session's `unseenEnds` to the state's totals, or removes one that leaves it. */
+export function countUnseenEnd(state: MachineState, claim: Claim, delta: 1 | -1): void {
+  const bytes = bareBytes(claim) + 2 * claimTextLength(claim.terms, claim.requested);
+  state.recordBytes.claims += charge(state, realmOfSession(claim.session), delta * bytes, 0);
+}
+
+/** Adds an ended session to the state's totals, or removes it. With `isLive`, `countSession` covers all but its note. */
+export function countTombstone(
+  state: MachineState,
+  { label, end }: Session,
+  isLive: boolean,
+  delta: 1 | -1,
+): void {
+  const bytes = 2 * (end?.note.length ?? 0) + (isLive ? 0 : recordBytes.session + 2 * label.length);
+  state.recordBytes.tombstones += delta * bytes;
+}
+
+/** Adds a persistent semaphore to the state's totals, or removes it. */
+export function countSemaphore(state: MachineState, name: string, delta: 1 | -1): void {
+  state.setSemaphores += delta;
+  state.recordBytes.semaphores += delta * (recordBytes.semaphore + 2 * name.length);
+}
+
+export function tokenBytes({ name, grants }: Pick<Token, "name" | "grants">): number {
+  return recordBytes.token + grants.length * recordBytes.metadataPair + 2 * (name.length + lengthOf(grants));
+}
+
+/** Stores an access token, or deletes it. Replaces the map, whose identity tells readers that it has changed. */
+export function storeToken(state: MachineState, name: string, token: Token | undefined): void {
+  const tokens = new Map(state.tokens);
+  const known = tokens.get(name);
+  state.recordBytes.tokens += (token ? tokenBytes(token) : 0) - (known ? tokenBytes(known) : 0);
+  if (token === undefined) tokens.delete(name);
+  else tokens.set(name, token);
+  state.tokens = tokens;
 }
 
 export function countSession(state: MachineState, session: Session, delta: 1 | -1): void {
@@ -147,7 +192,8 @@ export function countBarrier(
   delta: 1 | -1,
 ): void {
   const length = extraResourcesLength(resources.map(({ resource }) => resource));
-  state.recordBytes.barriers += charge(state, realm, delta * recordBytes.barrier, delta * length);
+  const bytes = recordBytes.barrier + 2 * (resources[0]?.resource.name.length ?? 0);
+  state.recordBytes.barriers += charge(state, realm, delta * bytes, delta * length);
 }
 
 /** Returns the bytes that it has charged, including those of the text. */
@@ -168,12 +214,21 @@ const savedByPacking = recordBytes.unpackedClaim - recordBytes.packedHold;
 
 /** Estimates the memory of what clients can release. It differs between members, which pack different holds. */
 export function liveBytes(state: ReadableState): number {
-  return state.recordBytes.sessions + claimBytes(state) + state.recordBytes.barriers;
+  const { sessions, barriers, semaphores, tokens } = state.recordBytes;
+  return sessions + claimBytes(state) + barriers + semaphores + tokens + surplusTombstoneBytes(state);
+}
+
+/** An ended step lease is kept beyond the `tombstones` setting while its step may be working, so it counts as live. */
+function surplusTombstoneBytes({ ended, settings, recordBytes: { tombstones } }: ReadableState): number {
+  const surplus = ended.size - (settings?.tombstones ?? 0);
+  return surplus > 0 ? Math.floor((tombstones * surplus) / ended.size) : 0;
 }
 
 /** Includes the ended claims of which a session has yet to be notified. */
 function claimBytes(state: ReadableState): number {
-  return state.recordBytes.claims - state.idleHolds.size * savedByPacking;
+  return (
+    state.recordBytes.claims - state.idleHolds.size * savedByPacking + state.reports.size * recordBytes.report
+  );
 }
 
 /** Returns one realm's part of `liveBytes`. */
@@ -182,8 +237,13 @@ export function realmBytes({ realmMemory, idleHolds }: ReadableState, realm: str
 }
 
 /** Estimates the memory of ended claims and sessions, and of notes. A lost named holder counts as a live session. */
-export function retainedBytes({ remembered, ended, noteBytes }: ReadableState): number {
-  return remembered.bytes + ended.size * recordBytes.session + noteBytes;
+export function retainedBytes(state: ReadableState): number {
+  const {
+    remembered,
+    recordBytes: { tombstones },
+    noteBytes,
+  } = state;
+  return remembered.bytes + tombstones - surplusTombstoneBytes(state) + noteBytes;
 }
 
 /** Breaks down the sum of `liveBytes` and `retainedBytes`. The keys appear in metrics and in the API. */
@@ -193,8 +253,10 @@ export function bytesByKind(state: ReadableState): Readonly<Record<string, numbe
     sessions: state.recordBytes.sessions,
     claims: claimBytes(state),
     "lock-delays": state.recordBytes.barriers,
+    semaphores: state.recordBytes.semaphores,
+    tokens: state.recordBytes.tokens,
     notes: state.noteBytes,
-    "ended-sessions": state.ended.size * recordBytes.session,
+    "ended-sessions": state.recordBytes.tombstones,
     "ended-claims": bytes - numberedBytes,
     reclaimable: numberedBytes,
   };

@@ -6,6 +6,7 @@
 import type { SetTokenCommand } from "../commands.ts";
 import type { Outcome } from "../outcomes.ts";
 import type { MachineState } from "../records.ts";
+import { storeToken } from "./memory-usage.ts";
 
 export const tokensMax = 1_000;
 
@@ -33,14 +34,12 @@ export function setToken(state: MachineState, command: SetTokenCommand): Outcome
     createdWallMs: known?.createdWallMs ?? state.wallMs,
     revision: state.revision,
   };
-  state.tokens = new Map(state.tokens).set(name, token);
+  storeToken(state, name, token);
   return { kind: "token", token, created: known === undefined };
 }
 
 export function deleteToken(state: MachineState, name: string): Outcome {
   if (!state.tokens.has(name)) return { kind: "token-unknown", name };
-  const remaining = new Map(state.tokens);
-  remaining.delete(name);
-  state.tokens = remaining;
+  storeToken(state, name, undefined);
   return { kind: "token-deleted", name };
 }

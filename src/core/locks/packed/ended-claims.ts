@@ -4,7 +4,7 @@
  */
 import { assert } from "../../../base/assert.ts";
 import { ordinalOf } from "../endings.ts";
-import { claimTextLength, extraResourcesLength, recordBytes } from "../limits/memory-usage.ts";
+import { claimTextLength, recordBytes } from "../limits/memory-usage.ts";
 import { type Claim, createClaim, type Session } from "../records.ts";
 import { ClaimRows, columns, fence, isClaim, type SharedRecord, weightOf } from "./claim-rows.ts";
 import { BlockerCache } from "./rejections.ts";
@@ -171,11 +171,20 @@ export class EndedClaims extends ClaimRows<SharedRecord | Claim> {
 }
 
 function bytesOf(record: SharedRecord | Claim): number {
-  const rejection = isClaim(record) ? record.end?.rejection : record.rejection;
-  return (
-    recordBytes.rememberedRequest +
-    (isClaim(record) ? recordBytes.rememberedWhole + extraResourcesLength(record.requested) : 0) +
-    2 * claimTextLength(record.terms) +
-    (rejection === undefined ? 0 : recordBytes.rejection + rejection.blockedBy.length * recordBytes.blocker)
-  );
+  const { rejection, denial } = (isClaim(record) ? record.end : record) ?? {};
+  const { terms } = record;
+  let bytes = recordBytes.rememberedRequest;
+  let length = claimTextLength(terms) + (terms.beside?.length ?? 0);
+  if (isClaim(record)) {
+    bytes += recordBytes.rememberedWhole + record.requested.length * recordBytes.rememberedResource;
+    for (const { name } of record.requested) length += name.length;
+  }
+  if (denial !== undefined) length += ("name" in denial ? denial.name : "").length;
+  if (rejection === undefined) return bytes + 2 * length;
+  // Rejections share equal blockers, but any of them may be the last to keep one alive.
+  for (const { claimId, label, owner = "", name = "" } of rejection.blockedBy) {
+    bytes += recordBytes.blocker + claimId.length;
+    length += label.length + owner.length + name.length;
+  }
+  return bytes + recordBytes.rejection + 2 * (length + (rejection.name?.length ?? 0));
 }

@@ -50,7 +50,7 @@ export function createLockState(options: TableOptions = {}): MachineState {
     heldCount: 0,
     waitingCount: 0,
     textLength: 0,
-    recordBytes: { sessions: 0, claims: 0, barriers: 0 },
+    recordBytes: { sessions: 0, claims: 0, barriers: 0, semaphores: 0, tokens: 0, tombstones: 0 },
     realmMemory: new Map(),
     noteBytes: 0,
     changes: [],

@@ -5,6 +5,7 @@
 import { present } from "../../../base/assert.ts";
 import type { DeleteSemaphoreCommand, SetSemaphoreCommand } from "../commands.ts";
 import { endClaim } from "../endings.ts";
+import { countSemaphore } from "../limits/memory-usage.ts";
 import type { Outcome } from "../outcomes.ts";
 import type { MachineState, Touched } from "../records.ts";
 import { claimedPartOf, createSemaphore, resourceRejectionOf } from "../resources.ts";
@@ -22,7 +23,7 @@ export function setSemaphore(state: MachineState, command: SetSemaphoreCommand, 
   if (known?.isSet !== true && state.setSemaphores >= semaphores)
     return { kind: "quota", limit: "semaphores", max: semaphores };
   const semaphore = known ?? createSemaphore(state, name, capacity);
-  if (!semaphore.isSet) state.setSemaphores++;
+  if (!semaphore.isSet) countSemaphore(state, name, 1);
   if (known === undefined || !semaphore.isSet || semaphore.capacity !== capacity)
     semaphore.revision = state.revision;
   semaphore.isSet = true;
@@ -51,7 +52,7 @@ export function deleteSemaphore(
   if (known === undefined) return { kind: "semaphore-unknown", name };
   if (known.kind === "lock") return { kind: "kind-mismatch", name, is: "lock" };
   if (known.holders.size > 0 || known.queue.size > 0) return { kind: "in-use", semaphore: known };
-  if (known.isSet) state.setSemaphores--;
+  if (known.isSet) countSemaphore(state, name, -1);
   known.isSet = false;
   known.revision = state.revision;
   touched.add(known);

@@ -8,7 +8,7 @@ import { addBarrier } from "../barriers.ts";
 import type { ResourceRequest } from "../commands.ts";
 import { checkLockState } from "../invariants.ts";
 import { storeAttempts } from "../jobs/attempt-store.ts";
-import { countUnseenEnds } from "../limits/memory-usage.ts";
+import { countSemaphore, countUnseenEnd, storeToken } from "../limits/memory-usage.ts";
 import { indexClaim } from "../live-claims.ts";
 import { storeNote } from "../notes/note-store.ts";
 import { createLockState, tableOf } from "../packed/state.ts";
@@ -66,7 +66,7 @@ export class ImageReader {
       case "token": {
         const { kind: _, ...token } = record;
         if (this.#state.tokens.has(token.name)) throw new ImageError(`duplicate token ${token.name}`);
-        this.#state.tokens = new Map(this.#state.tokens).set(token.name, token);
+        storeToken(this.#state, token.name, token);
         return;
       }
       case "lock":
@@ -141,7 +141,7 @@ export class ImageReader {
     const state = this.#state;
     if (state.table.resource(name) !== undefined) throw new ImageError(`duplicate resource ${name}`);
     Object.assign(createSemaphore(state, name, capacity), { revision, isSet });
-    if (isSet) state.setSemaphores++;
+    if (isSet) countSemaphore(state, name, 1);
   }
 
   #addLock(name: string, marks: LockMarks): LiveLock {
@@ -193,7 +193,7 @@ export class ImageReader {
     if (location === "remembered") return;
     if (end !== undefined) {
       session.unseenEnds.push(claim);
-      countUnseenEnds(state, session, 1);
+      countUnseenEnd(state, claim, 1);
       return;
     }
     claim.resources =

@@ -1,7 +1,7 @@
 /** `forget-claims` against a naive model, and the memory counters that the leader bases it on. */
 import { expect, it } from "vitest";
 import { createPrng } from "../../../../src/base/prng.ts";
-import { liveBytes, realmBytes, recordBytes } from "../../../../src/core/locks/limits/memory-usage.ts";
+import { realmBytes, recordBytes } from "../../../../src/core/locks/limits/memory-usage.ts";
 import { newestVersion } from "../../../../src/core/locks/machine.ts";
 import type { Claim } from "../../../../src/core/locks/records.ts";
 import { imageOf } from "../../../../src/core/locks/snapshot/image.ts";
@@ -90,15 +90,16 @@ it.each(["acknowledges", "closes"])("a token is charged for an unseen end until 
   b.raiseVersion();
   const realm = b.token("ci");
   b.open("s", { realm });
-  const idle = liveBytes(b.state);
+  const idle = realmBytes(b.state, realm);
   b.acquire("s", "c", { lockDelayMs: 0 });
   b.revoke("c", 0, true);
   b.keepAlive("s");
+  const note = b.claim("c").revocation?.note;
   const reader = new ImageReader();
   reader.begin(newestVersion);
   for (const record of imageOf(b.state)) reader.add(record);
   for (const state of [b.state, reader.end()])
-    expect(realmBytes(state, realm)).toBe(idle + recordBytes.unpackedClaim);
+    expect(realmBytes(state, realm)).toBe(idle + recordBytes.unpackedClaim + 2 * `ca${note}`.length);
 
   if (how === "closes") b.close("s");
   else b.keepAlive("s", b.session("s").lastRenewal);
@@ -113,10 +114,10 @@ it("no memory stays charged once all sessions, claims and lock-delays have ended
   b.open("s", { realm, metadata: [["a", "b"]] });
   b.acquire("s", "c", { owner: "o", lockDelayMs: 60_000 });
   b.advance(50_000);
-  expect([...b.state.realmMemory]).toEqual([[realm, { bytes: 1_000, textLength: 0 }]]);
+  expect([...b.state.realmMemory]).toEqual([[realm, { bytes: 1_002, textLength: 0 }]]);
 
   b.advance(100_000);
 
   expect([b.state.realmMemory.size, b.state.idleHolds.sizeOf(realm)]).toEqual([0, 0]);
-  expect(b.state.recordBytes).toEqual({ sessions: 0, claims: 0, barriers: 0 });
+  expect(b.state.recordBytes).toMatchObject({ sessions: 0, claims: 0, barriers: 0 });
 });

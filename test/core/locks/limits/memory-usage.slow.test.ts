@@ -58,6 +58,7 @@ it.each<[string, (b: TestMachine, i: number) => unknown]>([
         keys: [{ name: unique(), seen: 0, effect: "new", value: [["value", unique()]], leaseMs: 60_000 }],
       }),
   ],
+  ["persistent semaphores", (b) => b.do({ kind: "set-semaphore", name: unique(), capacity: 1 })],
   ["sessions", (b) => b.open(unique())],
   ["sessions with metadata", (b) => openWithMetadata(b)],
   ["ended sessions", (b) => b.close(openWithMetadata(b))],
