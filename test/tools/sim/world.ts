@@ -88,6 +88,14 @@ const upgradeMs = 300;
  */
 const ownIdsRemembered = 1_024;
 
+/** The duplicate of a forgotten free-form claim is a new claim, so all must fit into the share that they always keep. */
+function ownIdsMaxOf(plan: Plan): number {
+  const budgetBytes = Math.min(
+    ...[plan, ...(plan.traits ?? [])].map(({ stateBytes = Infinity }) => stateBytes),
+  );
+  return Math.floor(budgetBytes / 8 / 800 / plan.clients);
+}
+
 /**
  * Returns `count` member IDs. The IDs are used to seed the random streams, so changing them would change
  * every run.
@@ -373,6 +381,7 @@ export class World implements FaultWorld {
           strays: this.plan.strays,
           several: this.plan.several,
           ownIds: this.plan.ownIds,
+          ownIdsMax: ownIdsMaxOf(this.plan),
           token: () => tokenModel?.of(name),
           tokenModel,
         }),

@@ -218,10 +218,13 @@ export function liveBytes(state: ReadableState): number {
   return sessions + claimBytes(state) + barriers + semaphores + tokens + surplusTombstoneBytes(state);
 }
 
-/** An ended step lease is kept beyond the `tombstones` setting while its step may be working, so it counts as live. */
+/**
+ * An ended step lease is kept beyond the `tombstones` setting while its step may be working. Only a rejection stops
+ * that growth, so ended sessions then count as live: all of them once they exceed the setting by a tenth.
+ */
 function surplusTombstoneBytes({ ended, settings, recordBytes: { tombstones } }: ReadableState): number {
-  const surplus = ended.size - (settings?.tombstones ?? 0);
-  return surplus > 0 ? Math.floor((tombstones * surplus) / ended.size) : 0;
+  const max = settings?.tombstones ?? 0;
+  return ended.size > max ? Math.floor(tombstones * Math.min(1, (10 * (ended.size - max)) / max)) : 0;
 }
 
 /** Includes the ended claims of which a session has yet to be notified. */
