@@ -6,7 +6,8 @@ import { Redis } from "ioredis";
 import { describe, expect, it, onTestFinished } from "vitest";
 import { Cluster } from "../support/cluster.ts";
 import { type Filled, Filler, Full, fill, idOf, wide } from "../support/filler.ts";
-import { post } from "../support/plain-api.ts";
+import { post, type Result } from "../support/plain-api.ts";
+import { pause } from "../support/wait.ts";
 
 type Kind = (api: Filler, url: string) => Promise<Filled>;
 
@@ -147,7 +148,7 @@ const kinds: Readonly<Record<string, Kind>> = {
   "jobs and attempts": upTo(1_200, async (api, i) => {
     await api.acquire(i, { lock: nameOf(i) });
     for (let run = 0; run < 15; run++) {
-      const attemptId = idOf(`${i}.${run}`);
+      const attemptId = idOf(`${i}_${run}`);
       const { jobKey } = failureOf(i);
       await api.onClaim(i, "start-attempt", { attemptId, step: true, overdueAfterMs: 60_000, jobKey });
       await api.onClaim(i, "report", { attemptId, ...failureOf(i) });
@@ -165,6 +166,14 @@ const kinds: Readonly<Record<string, Kind>> = {
   ]),
 };
 
+/** A snapshot can fail until the node has returned the garbage of the load to the system. */
+async function snapshotOf(url: string, retries = 3): Promise<Result> {
+  const result = await post(url, "cluster:snapshot");
+  if (result.status === 200 || retries === 0) return result;
+  await pause(10_000);
+  return snapshotOf(url, retries - 1);
+}
+
 describe.each([
   ["an old generation of 128 MiB", "--max-old-space-size=128"],
   ["the default heap", ""],
@@ -180,14 +189,15 @@ describe.each([
       await cluster.ready(node);
 
       const { count, limit } = await kind(await Filler.connect(node.url), node.url).catch(async (cause) => {
-        throw new Error(node.stderr.slice(-4_000), { cause });
+        throw new Error(`${cause}\n${node.stderr.slice(-4_000)}`, { cause });
       });
 
       await annotate(
         `${name}: ${count} accepted, ${limit === undefined ? "none rejected" : `then rejected (${limit})`}`,
       );
       expect(count).toBeGreaterThan(0);
-      const snapshot = await post(node.url, "cluster:snapshot");
+      const snapshot = await snapshotOf(node.url);
+      await annotate(`snapshot: ${snapshot.status}`);
       // Ending a hold is never rejected. The node then restarts from its log (docs/internals/memory.md).
       const isExcused = name.startsWith("idle holds that") && snapshot.body.reason === "snapshot";
       if (!isExcused) expect(snapshot, node.stderr.slice(-2_000)).toMatchObject({ status: 200 });
