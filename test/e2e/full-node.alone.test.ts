@@ -200,7 +200,7 @@ describe.each([
       await annotate(`snapshot: ${snapshot.status}`);
       // Ending a hold is never rejected. The node then restarts from its log (docs/internals/memory.md).
       const isExcused = name.startsWith("idle holds that") && snapshot.body.reason === "snapshot";
-      if (!isExcused) expect(snapshot, node.stderr.slice(-2_000)).toMatchObject({ status: 200 });
+      if (!isExcused) expect.soft(snapshot, node.stderr.slice(-2_000)).toMatchObject({ status: 200 });
       await node.kill();
       node.start({ environment });
       await cluster.ready(node);
