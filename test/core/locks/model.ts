@@ -807,7 +807,7 @@ export class Model {
     const isMeant = fence === undefined ? c?.state === "waiting" : c?.state === "held" && c.fence === fence;
     if (c === undefined || !isMeant) return "done";
     this.#end(c, "cancelled", this.now);
-    if (fence !== undefined)
+    if (fence !== undefined && !isNamedHolder(c.session.id))
       c.session.unseen.push({ claim, reason: "cancelled", revision: this.revision, fence });
     return "done";
   }

@@ -131,5 +131,5 @@ it("the first leader of a cluster raises its version before it handles the held 
 
   fixture.resumeDisk();
 
-  expect(fixture.kinds()).toEqual(["noop", "found", "raise-version", "open-session"]);
+  expect(fixture.kinds()).toEqual(["noop", "found", "raise-version", "raise-fence", "open-session"]);
 });
