@@ -6,8 +6,7 @@ import { Redis } from "ioredis";
 import { describe, expect, it, onTestFinished } from "vitest";
 import { Cluster } from "../support/cluster.ts";
 import { type Filled, Filler, Full, fill, idOf, wide } from "../support/filler.ts";
-import { post, type Result } from "../support/plain-api.ts";
-import { pause } from "../support/wait.ts";
+import { post } from "../support/plain-api.ts";
 
 type Kind = (api: Filler, url: string) => Promise<Filled>;
 
@@ -166,14 +165,6 @@ const kinds: Readonly<Record<string, Kind>> = {
   ]),
 };
 
-/** A snapshot can fail until the node has returned the garbage of the load to the system. */
-async function snapshotOf(url: string, retries = 3): Promise<Result> {
-  const result = await post(url, "cluster:snapshot");
-  if (result.status === 200 || retries === 0) return result;
-  await pause(10_000);
-  return snapshotOf(url, retries - 1);
-}
-
 describe.each([
   ["an old generation of 128 MiB", "--max-old-space-size=128"],
   ["the default heap", ""],
@@ -196,7 +187,7 @@ describe.each([
         `${name}: ${count} accepted, ${limit === undefined ? "none rejected" : `then rejected (${limit})`}`,
       );
       expect(count).toBeGreaterThan(0);
-      const snapshot = await snapshotOf(node.url);
+      const snapshot = await post(node.url, "cluster:snapshot");
       await annotate(`snapshot: ${snapshot.status}`);
       // Ending a hold is never rejected. The node then restarts from its log (docs/internals/memory.md).
       const isExcused = name.startsWith("idle holds that") && snapshot.body.reason === "snapshot";

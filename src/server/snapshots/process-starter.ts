@@ -45,11 +45,18 @@ const script =
 
 /**
  * Node.js options. Use a single GC thread, because on a two-core host the default five threads would starve
- * the node of CPU. Nearly everything that the program allocates survives, so a larger young generation would only
- * take memory. During incremental marking, Node.js 24 lets the young generation grow far beyond that size, and
+ * the node of CPU. During incremental marking, Node.js 24 lets the young generation grow far beyond its limit, and
  * pauses do not matter here.
  */
-const options = ["--single-threaded-gc", "--max-semi-space-size=16", "--no-incremental-marking"];
+const options = ["--single-threaded-gc", "--no-incremental-marking"];
+
+/**
+ * Nearly everything that the program allocates survives, so a young generation above 16 MiB would only take memory.
+ * It uses up to three times its nominal size, which a small budget needs for the state.
+ */
+function youngGenerationOptionOf(totalBytes: number): string {
+  return `--max-semi-space-size=${totalBytes < 512 << 20 ? 2 : 16}`;
+}
 
 /** The number of trailing stderr characters to report when the program fails. */
 const stderrTailMax = 2_000;
@@ -58,17 +65,20 @@ export class ProcessStarter {
   readonly #program: string;
   readonly #onSpawn: SpawnListener;
   readonly #hasShell: boolean;
+  readonly #totalBytes: number;
   /** The shell or, if there is no shell, the running program itself. */
   #child: ChildProcess | undefined;
   #run: ProcessRun | undefined;
   #lastWords = "";
 
-  /** `program` is the path of a module. */
+  /** `program` is the path of a module. `totalBytes` is the memory budget that it shares with the node. */
   constructor(
     program: string,
     onSpawn: SpawnListener,
     hasShell = process.platform !== "win32" && existsSync(shell),
+    totalBytes = Infinity,
   ) {
+    this.#totalBytes = totalBytes;
     this.#program = program;
     this.#onSpawn = onSpawn;
     this.#hasShell = hasShell;
@@ -107,7 +117,7 @@ export class ProcessStarter {
 
   #spawn(): ChildProcess {
     const { execPath } = process;
-    const execArgv = [...options, ...process.execArgv];
+    const execArgv = [...options, youngGenerationOptionOf(this.#totalBytes), ...process.execArgv];
     const child = this.#hasShell
       ? spawn(shell, ["-c", script, "holdfast", execPath, ...execArgv, this.#program], {
           detached: true,

@@ -14,7 +14,7 @@ import { encodeEntry } from "../../core/codec/entry.ts";
 import type { LogIndex } from "../../core/raft/types.ts";
 import type { SnapshotJob, SnapshotJobResult, SnapshotMaker } from "../node/snapshot-maker.ts";
 import type { MemoryLimit } from "./memory-watch.ts";
-import { type ProcessExit, ProcessStarter } from "./process-starter.ts";
+import { type ProcessExit, ProcessStarter, type SpawnListener } from "./process-starter.ts";
 
 /** The task sent to the child process. */
 export interface SnapshotTask {
@@ -52,12 +52,14 @@ interface Starters {
   readonly normal: Starter;
 }
 
-function createStarters(): Starters {
+function createStarters(totalBytes: number | undefined): Starters {
+  const starterOf = (onSpawn: SpawnListener): Starter =>
+    new ProcessStarter(main, onSpawn, undefined, totalBytes);
   return {
-    background: new ProcessStarter(main, (pid, hasOwnSession) =>
+    background: starterOf((pid, hasOwnSession) =>
       lowerPriority(pid, os, hasOwnSession ? writeFileSync : undefined),
     ),
-    normal: new ProcessStarter(main, () => undefined),
+    normal: starterOf(() => undefined),
   };
 }
 
@@ -68,7 +70,7 @@ function createStarters(): Starters {
 export function createProcessMaker(
   path: string,
   totalBytes: number,
-  { background, normal }: Starters = createStarters(),
+  { background, normal }: Starters = createStarters(totalBytes),
 ): SnapshotMaker {
   let isClosed = false;
   return {
