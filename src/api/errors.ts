@@ -153,7 +153,8 @@ export const errorCatalog = {
     status: 409,
     title: "Superseded by a newer claim",
     retryable: false,
-    cause: "The claim in `blockedBy` has the same `latest` key and replaced this one.",
+    cause:
+      "The claim in `blockedBy` has the same `latest` key and replaced this one. For a scheduled run, a later scheduled time has started or succeeded.",
     remedy: "Usually nothing.",
   },
   "kind-mismatch": {

@@ -149,3 +149,6 @@ export const jobErrorBytesMax = 2_048;
 export function resourceNameOf(resource: { readonly lock: string } | { readonly semaphore: string }): string {
   return "lock" in resource ? resource.lock : resource.semaphore;
 }
+
+/** A scheduler may take this long to start a run. */
+export const punctualMsMax = 60_000;

@@ -3,7 +3,7 @@
  * tests validate every response against them. Unknown fields are allowed, because later versions may add
  * fields. Pure.
  */
-import { jobOutcomes } from "../base/job-outcomes.ts";
+import { jobOutcomes, skipReasons } from "../base/job-outcomes.ts";
 import { memberProblemCodes } from "../base/member-problems.ts";
 import { roles } from "./access.ts";
 import { errorCodes } from "./errors.ts";
@@ -862,7 +862,11 @@ export const responseSchemas = {
       timeZone: text,
       dueAt: { ...wallTime, description: "The scheduled time for which the job must succeed next." },
     },
-    { doneKey: { ...text, description: "The highest key that has succeeded." } },
+    {
+      doneKey: { ...text, description: "The highest key that has succeeded." },
+      superseded: { ...count, description: "The number of scheduled times that later ones have superseded." },
+      supersededKey: { ...text, description: "The last of those times." },
+    },
   ),
   RunningAttempt: shape({ attemptId: text, host, startedAt: wallTime }, { jobKey: text }),
   AttemptStart: shape(
@@ -870,13 +874,19 @@ export const responseSchemas = {
       claimId: text,
       due: {
         type: "boolean",
-        description: "False if the scheduled time is done. The work must be skipped then.",
+        description: "False if the job is done. The work must be skipped then.",
       },
       warnings: listOf(shape({ code: text, message: text })),
     },
     {
-      jobKey: { ...text, description: "With a schedule, the key to record with `:note` after a success." },
-      note: { ...text, description: "With a schedule, the lock's note." },
+      jobKey: { ...text, description: "With a schedule, the key to record after a success." },
+      note: { ...text, description: "With `once` or a schedule, the lock's note." },
+      reason: {
+        type: "string",
+        enum: skipReasons,
+        description:
+          "Why the job is not due: it was the last to succeed, another key has succeeded since, or a higher number has.",
+      },
     },
   ),
   JobRun: shape(
@@ -889,7 +899,8 @@ export const responseSchemas = {
       host,
       manual: {
         type: "boolean",
-        description: "True for work under the job's lock that was not declared as the job.",
+        description:
+          "True for work that was not declared as the job. Only releases before 0.9.0 counted that.",
       },
       error: { ...text, description: "The end of the latest unsuccessful run's stderr, if it was kept." },
     },

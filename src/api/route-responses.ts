@@ -134,7 +134,15 @@ export const routeResponses: Readonly<Record<RouteId, RouteResponses>> = {
   "remove-notes": { ok: { 200: "RemovedNotes" }, codes: ["config-conflict"], by: "write" },
   "start-attempt": {
     ok: { 200: "AttemptStart" },
-    codes: [...sessionCodes, "not-holder", "claim-ended", "claim-lost", "config-conflict", "quota"],
+    codes: [
+      ...sessionCodes,
+      "not-holder",
+      "claim-ended",
+      "claim-lost",
+      "config-conflict",
+      "quota",
+      "superseded",
+    ],
     by: "write",
   },
   "start-job": {
@@ -144,7 +152,7 @@ export const routeResponses: Readonly<Record<RouteId, RouteResponses>> = {
   },
   "report-job": {
     ok: { 200: "HeldClaim" },
-    codes: [...sessionCodes, "not-holder", "claim-ended", "claim-lost", "config-conflict"],
+    codes: [...sessionCodes, "not-holder", "claim-ended", "claim-lost", "config-conflict", "quota"],
     by: "write",
   },
   "list-jobs": { ok: { 200: "Jobs" }, codes: [], by: "read" },

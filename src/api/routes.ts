@@ -408,7 +408,7 @@ export const routes = {
     verb: "start-attempt",
     query: noQuery,
     body: startAttemptBody,
-    summary: "Start an attempt under a hold, optionally of a monitored or scheduled job",
+    summary: "Start an attempt under a hold, and learn whether its job is due",
   },
   "start-job": {
     method: "POST",
@@ -428,7 +428,7 @@ export const routes = {
     verb: "report",
     query: noQuery,
     body: reportBody,
-    summary: "Report the outcome of work under a hold that continues",
+    summary: "Report the outcome of work under a hold, and record its job as done",
   },
   "list-jobs": {
     method: "GET",

@@ -131,7 +131,29 @@ const attemptId = {
 
 export const releaseBody = object({ sessionId: presentedSessionId, ...reportFields });
 
-export const reportBody = object({ sessionId: presentedSessionId, ...reportFields, attemptId }, ["outcome"]);
+const jobLock = { ...name, description: "Selects the job's lock if the claim holds several." } as const;
+const jobNumber = {
+  type: "integer",
+  minimum: 0,
+  maximum: Number.MAX_SAFE_INTEGER,
+  description: "With `once`, the number of a job that runs only if no equal or higher one has succeeded.",
+} as const;
+
+export const reportBody = object(
+  {
+    sessionId: presentedSessionId,
+    ...reportFields,
+    attemptId,
+    once: {
+      type: "boolean",
+      description:
+        "Records `jobKey` or `jobNumber` as done. Requires `attemptId` and the outcome `succeeded`.",
+    },
+    jobNumber,
+    lock: jobLock,
+  },
+  ["outcome"],
+);
 
 const overdueBounds = { minimum: overdueAfterMsMin, maximum: overdueAfterMsMax };
 const overdueAfterMs = duration(
@@ -151,9 +173,21 @@ const schedule = object(
       type: "integer",
       description: "When the run started, before it waited for the lock, in Unix milliseconds.",
     },
+    utcOffsetSeconds: {
+      type: "integer",
+      minimum: -86_400,
+      maximum: 86_400,
+      description:
+        "The zone's offset at `startedAtMs` by the client's rules. Rejects the start if the leader's rules give another.",
+    },
+    timeZoneRules: {
+      type: "string",
+      maxLength: 32,
+      description: "The version of the client's rules, such as `2026a`, to tell which side is outdated.",
+    },
     timeZoneDefaulted: {
       type: "boolean",
-      description: "Rejects the start if the job has another time zone.",
+      description: "Rejects the start if the job has another time zone, or if it is late and not due.",
     },
     dueWithinMs: duration(
       "How long after a scheduled time the job is overdue. Default: the claim's `maxHoldMs`, or an hour.",
@@ -163,6 +197,8 @@ const schedule = object(
   },
   ["expression", "timeZone", "startedAtMs"],
 );
+
+export type ScheduleBody = Value<typeof schedule>;
 
 export const startAttemptBody = object(
   {
@@ -174,8 +210,14 @@ export const startAttemptBody = object(
       pattern: "^[0-9a-f]{16}$",
       description: "The ref of a session that only this step renews. If it ends, the attempt is lost.",
     },
-    lock: { ...name, description: "Selects the job's lock if the claim holds several." },
+    lock: jobLock,
+    once: {
+      type: "boolean",
+      description:
+        "The attempt is due only if its `jobKey`, `jobNumber` or scheduled time is not done. Reserves space to record its success.",
+    },
     jobKey: reportFields.jobKey,
+    jobNumber,
     overdueAfterMs,
     schedule: { ...schedule, description: "Monitors the job, and runs it once per scheduled time." },
   },
@@ -214,7 +256,10 @@ export const noteBody = object(
       type: "string",
       description: "Compare-and-set: writes only if the current note equals this string.",
     },
-    once: { type: "boolean", description: "Also records the note as the key of a completed job." },
+    once: {
+      type: "boolean",
+      description: "Records `note` as the key of a completed job, instead of as the note.",
+    },
     attemptId: { ...attemptId, description: "The attempt whose success this note records." },
   },
   ["note"],
@@ -227,8 +272,7 @@ export const reserveNoteBody = object(
     lock: { ...name, description: "Selects the lock if the claim holds several." },
     once: {
       type: "boolean",
-      description:
-        "Treats the note as a job key, and checks it against the retained job keys as well as the current note.",
+      description: "Treats `note` as a job key, and checks it against the retained keys instead of the note.",
     },
   },
   ["note"],
@@ -436,6 +480,11 @@ const acquireFields = {
     type: "boolean",
     description:
       "Marks a campaign for leadership, or a job's spare host. Its wait is left out of the wait metrics and the longest waits. With the metadata `standby: job`, it counts among the longest waits until the job is monitored.",
+  },
+  schedule: {
+    ...schedule,
+    description:
+      "Marks a scheduled run. Without `latest` or `rerun`, it supersedes the waiting runs for its schedule's earlier times.",
   },
   onDisconnect: {
     type: "string",

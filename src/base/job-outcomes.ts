@@ -9,6 +9,14 @@ export const terminationCauses = ["max-hold", "revoked", "signal", "shutdown"] a
 
 export type TerminationCause = (typeof terminationCauses)[number];
 
+/**
+ * Why a run-once job is not due: it was the last to succeed, it succeeded before another key did, or a higher
+ * number or a later scheduled time has succeeded.
+ */
+export const skipReasons = ["done", "done-earlier", "superseded"] as const;
+
+export type SkipReason = (typeof skipReasons)[number];
+
 /** Returns true if the job ran, and did not succeed. */
 export function isUnsuccessful(outcome: string | undefined): boolean {
   return outcome === "failed" || outcome === "terminated" || outcome === "lost";

@@ -1,6 +1,5 @@
 /** Converts an API error response into a command failure: a human-readable message and an exit code. */
 
-import type { FieldError } from "../api/types.ts";
 import { formatDuration } from "../base/duration.ts";
 import { olderLeader } from "../clients/typescript/protocol/index.ts";
 import {
@@ -10,6 +9,7 @@ import {
   parseProblem,
   problemOf,
   type RefusedError,
+  unknownFieldOf,
   viewOf,
 } from "../clients/typescript/values/index.ts";
 import { CliError, exitCodes } from "./exit-codes.ts";
@@ -22,7 +22,7 @@ export type FieldName = (path: string) => string;
 export function apiFailure(response: ApiResponse, nameOf: FieldName = flagOf): CliError {
   const { status, text } = response;
   const body = parseProblem(response.body);
-  const unknown = unknownField(body);
+  const unknown = unknownFieldOf(body);
   if (unknown !== undefined)
     return apiFailure(olderLeader(response, `does not support \`${nameOf(unknown)}\``));
   const code = typeof body.code === "string" ? body.code : `http-${status}`;
@@ -38,10 +38,21 @@ export function apiFailure(response: ApiResponse, nameOf: FieldName = flagOf): C
 /** The flags that correspond directly to a request field. */
 const flags = /^--(ttl|lock-delay|max-hold|wait|permits|capacity|label|reason|to|cursor)$/;
 
+const otherNames: ReadonlyMap<string, string> = new Map([
+  ["minHoldMs", "--at-least"],
+  ["inMs", "--in"],
+  ["jobKey", "--once"],
+  ["jobNumber", "--newer"],
+  ["schedule/expression", "--schedule"],
+  ["schedule/timeZone", "--time-zone"],
+  ["schedule/startedAtMs", "this host's time"],
+  ["schedule/utcOffsetSeconds", "this host's UTC offset"],
+]);
+
 function flagOf(path: string): string {
   const field = path.replace(/^\//, "");
-  if (field === "minHoldMs") return "--at-least";
-  if (field === "inMs") return "--in";
+  const other = otherNames.get(field);
+  if (other !== undefined) return other;
   const flag = `--${field.replace(/Ms$/, "").replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`)}`;
   return flags.test(flag) ? flag : field;
 }
@@ -119,17 +130,6 @@ function exitCodeFor(status: number, code: string): number {
   if (status === 401 || status === 403) return exitCodes.notAllowed;
   if (status === 400 || status === 422) return exitCodes.usage;
   return exitCodes.failed;
-}
-
-/**
- * Returns the field that the server rejected as unknown, if any. Such a server must be running an older
- * release, because the CLI sends only fields from its own release.
- */
-function unknownField(body: PartialProblem): string | undefined {
-  // Nodes before 0.3.0 do not set `unknown`.
-  const isUnknown = ({ unknown, message }: FieldError): boolean =>
-    unknown ?? message === "is not a field of this request";
-  return fieldErrorsOf(body).find(isUnknown)?.path;
 }
 
 function invalidFields(body: PartialProblem, nameOf: FieldName): readonly string[] {

@@ -32,7 +32,15 @@ import { sessionLost } from "./sessions.ts";
 export interface ClaimRequest
   extends Pick<
     AcquireRequest,
-    "wanted" | "lockDelayMs" | "maxHoldMs" | "minHoldMs" | "latest" | "latestNumber" | "owner" | "scope"
+    | "wanted"
+    | "lockDelayMs"
+    | "maxHoldMs"
+    | "minHoldMs"
+    | "latest"
+    | "latestNumber"
+    | "schedule"
+    | "owner"
+    | "scope"
   > {
   readonly metadata?: Readonly<Record<string, string>> | undefined;
   readonly client: HttpClient;
@@ -137,9 +145,12 @@ async function sendDecisive(client: HttpClient, request: ApiRequest): Promise<Ap
 }
 
 function sendAsStandby(client: HttpClient, request: ApiRequest): Promise<ApiResponse> {
-  // A node before 0.5.0 rejects the field.
-  const older =
-    request.method === "POST" ? [{ ...request, body: { ...request.body, standby: undefined } }] : [];
+  // A node before 0.9.0 rejects `schedule`, and one before 0.5.0 `standby` too.
+  const omissions = request.method === "POST" ? [{}, { standby: undefined }] : [];
+  const older = omissions.map((more) => ({
+    ...request,
+    body: { ...request.body, schedule: undefined, ...more },
+  }));
   return sendWithFallback((each) => sendDecisive(client, each), request, ...older);
 }
 

@@ -1,8 +1,9 @@
 /** Explains a monitored job: what failed, where and when, whether a retry is running, and when it is due. Pure. */
 import type { JobRunView, JobView } from "../api/types.ts";
+import { formatDuration } from "../base/duration.ts";
 import { type Explanation, type ExplanationClock, type NextStep, operandOf, those } from "./explanation.ts";
 import { longWaitMs, type NamedView } from "./facts.ts";
-import { duration, listed, number } from "./format.ts";
+import { counted, duration, listed, number } from "./format.ts";
 
 export interface JobContext {
   /** True if the lock is unavailable, which may be why no attempt has started. */
@@ -37,6 +38,7 @@ export function explainJob(
       describeRunning(job, clock) ?? (failures > 0 && "No retry is running."),
       describeSuccess(job, clock),
       describeDeadline(job, clock),
+      describeSuperseded(job),
     ),
     stderr: failure?.error,
     steps: those(...stepsFor(job, problem, isLockBusy), queueProblem === "backlog" && backlogStep),
@@ -75,7 +77,7 @@ export function queueProblemOf(
 }
 
 const backlogStep: NextStep = {
-  text: "One host has several runs waiting. To prevent such a backlog, limit their wait to less than the job's interval (-w).",
+  text: "One host has several runs waiting. To prevent such a backlog, use --schedule, or limit their wait to less than the job's interval (-w).",
 };
 
 function problemOf(
@@ -144,15 +146,38 @@ function describeDeadline({ schedule, overdueAt }: JobView, { nowMs, formatTime 
   return `The job ${nowMs > Date.parse(dueAt) ? "was" : "is next"} due at ${formatTime(Date.parse(dueAt))} ('${expression}' in ${timeZone}), and ${deadline}.`;
 }
 
-function stepsFor(
-  { name, schedule, runningSince, runs }: JobView,
-  problem: JobProblem,
-  isLockBusy: boolean,
-): readonly NextStep[] {
+function describeSuperseded({ schedule }: JobView): string | undefined {
+  if (schedule?.superseded === undefined) return undefined;
+  const times = counted(schedule.superseded, "scheduled time");
+  return `Later runs have superseded ${times}, most recently ${schedule.supersededKey}.`;
+}
+
+/** Returns the options that make a run count for the job. The cluster does not know the job's command. */
+function rerunCommandOf({ name, schedule, overdueAfterMs, runs: [last] }: JobView, isDone: boolean): string {
+  const deadline = formatDuration(overdueAfterMs);
+  // Digits may be the number of `--newer`, and a long key is cut.
+  const key =
+    last?.outcome !== "succeeded" && /^(?!\d+$)\w.{0,126}$/.test(last?.jobKey ?? "") && last?.jobKey;
+  const options =
+    schedule === undefined
+      ? those(`--overdue-after ${deadline}`, !!key && `--once ${operandOf(key)}`)
+      : those(
+          `--schedule '${schedule.expression}' --time-zone ${schedule.timeZone} --due-within ${deadline}`,
+          isDone && "--rerun",
+        );
+  return `holdfast run ${operandOf(name)} ${options.join(" ")} -- COMMAND`;
+}
+
+function stepsFor(job: JobView, problem: JobProblem, isLockBusy: boolean): readonly NextStep[] {
+  const { name, schedule, runningSince, runs } = job;
   // After a failed rerun, an ordinary run would be skipped.
   const isDone =
     schedule?.doneKey !== undefined && runs[0]?.jobKey === schedule.doneKey && problem === "failed";
-  const rerun = `start the job's command again${isDone ? ", with --rerun" : ""}. The alert clears when it succeeds.`;
+  const rerun = `start the job again as its scheduler does${isDone ? ", with --rerun" : ""}. The alert clears when it succeeds.`;
+  const byHand = {
+    text: "Or run it by hand. Fill in its command, and add its other options, such as --also.",
+    command: rerunCommandOf(job, isDone),
+  };
   switch (problem) {
     case "none":
     case "backlog":
@@ -175,14 +200,9 @@ function stepsFor(
         },
       ];
     case "failed":
-      return [
-        {
-          text:
-            runningSince === undefined
-              ? `Fix the cause, then ${rerun}`
-              : "Wait for the retry. The alert clears when it succeeds.",
-        },
-      ];
+      return runningSince === undefined
+        ? [{ text: `Fix the cause, then ${rerun}` }, byHand]
+        : [{ text: "Wait for the retry. The alert clears when it succeeds." }];
     case "unstarted":
       return [
         {
@@ -190,6 +210,7 @@ function stepsFor(
             ? `The job cannot start until its lock is free. If no run is waiting by then, ${rerun}`
             : `Check that the scheduler is running on the job's hosts, and read its log or mail for errors.${schedule === undefined ? " If the job has a key, check that it changes: a skipped run does not count." : ` Check that it uses the time zone ${schedule.timeZone}.`} Then ${rerun}`,
         },
+        byHand,
         {
           text: "If the job is retired, stop monitoring it.",
           command: `holdfast jobs rm ${operandOf(name)}`,

@@ -56,7 +56,8 @@ export async function followAdvice({ options, cause }: Incident, variant: Varian
   expect(size, "the incident's size").toBeGreaterThan(0);
 
   const { listed, all } = await diagnose(site, truth, isNodeOlder);
-  const commands = [...new Set(all.flatMap(commandsOf))];
+  // Rerunning a job takes its command, so that is the incident's `repair`.
+  const commands = [...new Set(all.flatMap(commandsOf))].filter((line) => !line.endsWith(" -- COMMAND"));
   for (const command of isReversed ? commands.reverse() : commands) {
     await execute(site, command);
     if (!isChanging(command)) continue;

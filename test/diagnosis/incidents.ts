@@ -46,13 +46,13 @@ const incidents: Readonly<Record<string, Incident>> = {
   "failing job": {
     act: (world, name) => runToEnd(world, `run ${name} ${everyMinute} --label culprit`, { exitCode: 3 }),
     finding: { kind: "job", state: "failing", level: "error" },
-    commands: [],
+    commands: ["run"],
   },
   "missed job": {
     act: async (world, name, minute) =>
       minute === 0 && runToEnd(world, `run ${name} ${everyMinute} --due-within 10s --label culprit`),
     finding: overdue,
-    commands: ["jobs"],
+    commands: ["run", "jobs"],
   },
   "blocked job": {
     act: blockedJob("1h"),
@@ -61,7 +61,9 @@ const incidents: Readonly<Record<string, Incident>> = {
   },
   "blocked overdue job": { act: blockedJob("10s"), finding: overdue, commands: ["revoke"] },
   backlog: {
-    act: async (world, name) => new VirtualRun(world, `run ${name} ${everyMinute} ${culprit}`),
+    // Runs with a schedule would supersede each other.
+    act: async (world, name, minute) =>
+      new VirtualRun(world, `run ${name} --once ${minute} --overdue-after 1h ${culprit}`),
     finding: { kind: "job", state: "running", level: "warning" },
     commands: ["revoke"],
   },

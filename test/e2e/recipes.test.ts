@@ -205,16 +205,23 @@ test("cron recipe: two lines that share a lock both run, one after the other", a
   expect([log.length, maxConcurrency(log)]).toEqual([4, 1]);
 });
 
-test("cron recipe: a frequent job's run gives up behind a stuck one", async () => {
-  const script = (files().get("sync.sh") ?? "").replace("-w 50s", "-w 1s");
-  const path = directory("frequent", { sync: gatedScript("gate"), "next.sh": script });
-  const stuck = sh(path, "sync.sh");
+test("cron recipe: a frequent job's waiting run is superseded by the next one", async () => {
+  const path = directory("frequent", {
+    sync: gatedScript("gate"),
+    "behind.cjs": "const { now } = Date; Date.now = () => now() - 60_000 * process.env.MINUTES;",
+  });
+  const startedAgo = (MINUTES: string) =>
+    sh(path, "sync.sh", { MINUTES, NODE_OPTIONS: `--require ${join(path, "behind.cjs")}` });
+  const stuck = startedAgo("2");
   await until(() => linesOf(join(path, "log")).length === 1);
+  const stale = startedAgo("1");
+  await until(async () => (await holdfast(["show", "cron/sync"], cluster.urls)).stdout.includes("1 waiting"));
 
-  const next = await sh(path, "next.sh").ended;
+  const newest = startedAgo("0");
+  expect((await stale.ended).code).toBe(75);
   writeFileSync(join(path, "gate"), "");
 
-  expect([next.code, (await stuck.ended).code]).toEqual([75, 0]);
+  expect([(await stuck.ended).code, (await newest.ended).code]).toEqual([0, 0]);
 });
 
 test("import recipe: an interrupted import resumes from its checkpoint", async () => {

@@ -21,6 +21,8 @@ afterEach(() => tools.clean());
 afterAll(() => cluster.destroy());
 
 const codesOf = (all: readonly CliResult[]) => all.map(({ code }) => code);
+const keysOf = async (lockName: string) =>
+  ((await request("GET", `/v1/notes?lock=${lockName}`)).body["items"] as { keys: number }[])[0]?.keys ?? 0;
 const wasStarted = (ran: CliResult): boolean => eventNames(ran).includes("started");
 
 test("--once runs the command until the first success for a key, and skips the command afterwards", async () => {
@@ -36,7 +38,15 @@ test("--once runs the command until the first success for a key, and skips the c
   expect(codesOf(ran)).toEqual([1, 0, 0, 0]);
   expect(ran.map(wasStarted)).toEqual([true, true, false, true]);
   expect(ran.map((each) => eventNames(each).includes("skipped"))).toEqual([false, false, true, false]);
-  expect(await lock(day)).toMatchObject({ state: "free", note: "tuesday" });
+  expect(await lock(day)).toMatchObject({ state: "free" });
+});
+
+test("--once leaves the lock's note to the command", async () => {
+  const checkpointed = name();
+
+  await tools.run([checkpointed, "--once", "monday", "-c", commandLine(["note", "5000"])]).ended;
+
+  expect([(await lock(checkpointed))["note"], await keysOf(checkpointed)]).toEqual(["5000", 1]);
 });
 
 test("--newer skips versions that are not newer, and reports an older one as superseded", async () => {
@@ -62,17 +72,15 @@ test("a skipped run prints the reason even without a terminal, unless its --once
     stderrOf(day, "--once", "monday"),
     stderrOf(build, "--newer", "1091"),
     stderrOf(build, "--newer", "1", "-E", "0"),
-    stderrOf(name(), "--once", "$(date +%F)"),
   ]);
 
   expect(stderrs).toEqual([
     "",
-    "holdfast: skipped: monday is already done (the note is now tuesday)\n",
+    "holdfast: skipped: monday is already done (another key has succeeded since)\n",
     "holdfast: skipped: 1091 is already done\n",
     expect.stringMatching(
       /skipped: run 1 is older than run 1091, which has already succeeded.*holdfast notes remove --lock/,
     ),
-    expect.stringContaining("looks like an unexpanded command substitution"),
   ]);
 });
 
@@ -92,9 +100,21 @@ test.each([
 
     const ran = await second.ended;
     expect([ran.code, wasStarted(ran)]).toEqual([code, false]);
-    expect(await lock(migrate)).toMatchObject({ note: one });
+    expect((await lock(migrate))["note"] ?? (await keysOf(migrate))).toBe(flag === "--once" ? 1 : one);
   },
 );
+
+test("a named holder's job gets the note that the job before it has written", async () => {
+  const step = [name(), "--as", name(), "--once"];
+  const first = tools.run([...step, "monday", "-c", `read line; ${commandLine(["note", "5000"])}`]);
+  await waitForRunEvent(first, "started");
+  const second = tools.run([...step, "tuesday", "-c", "echo $HOLDFAST_NOTE"]);
+  await waitForRunEvent(second, "waiting");
+
+  first.child.stdin?.end("\n");
+
+  expect((await second.ended).stdout).toBe("5000\n");
+});
 
 test("a named holder's run exits with 90 if its --once guard lock is revoked, and the next run retries the job", async () => {
   const [migrate, as] = [name(), name()];
@@ -152,7 +172,7 @@ test("at the claim limit, --once does not start the command until an operator re
       [0, false],
     ]);
     expect(status.stdout).toMatch(/^notes +2, \d+ of \d+ bytes$/m);
-    expect(listed.stdout).toMatch(/^invoice\/1\t.*sent\ninvoice\/2\t.*sent\n$/);
+    expect(listed.stdout).toMatch(/^invoice\/1\t.*\ninvoice\/2\t.*\n$/);
     expect([unfiltered.code, removed.stdout]).toEqual([64, "removed 2 notes\n"]);
     expect(wasStarted(await send(3))).toBe(true);
   } finally {
@@ -162,7 +182,7 @@ test("at the claim limit, --once does not start the command until an operator re
 
 test("--newer rejects a lock whose note is not a number, and explains how to clear it", async () => {
   const mixed = name();
-  await runInProcess([mixed, "--once", "2027-01-31", "--", "true"]);
+  await tools.run([mixed, "-c", commandLine(["note", "2027-01-31"])]).ended;
   const ran = await runInProcess([mixed, "--newer", "7", "--", "true"]);
 
   expect([ran.code, wasStarted(ran)]).toEqual([64, false]);
@@ -177,7 +197,7 @@ test("--once does not record the key if the lock was lost", async () => {
   await request("POST", `/v1/sessions/${sessionRef}:kill`, { reason: "a test" });
 
   expect((await running.ended).code).toBe(90);
-  expect(await lock(lost)).not.toHaveProperty("note");
+  expect(await keysOf(lost)).toBe(0);
 });
 
 test("--once does not record the key after a signal, even if the command exits with 0", async () => {
@@ -195,7 +215,7 @@ test("--once does not record the key after a signal, even if the command exits w
 
   expect(ran.code).toBe(143);
   expect(eventOf(ran, "unnoted")).toMatchObject({ lock: stopped, signal: "SIGTERM" });
-  expect(await lock(stopped)).not.toHaveProperty("note");
+  expect(await keysOf(stopped)).toBe(0);
 });
 
 test("--once works inside another run that holds the same lock, and with a named holder", async () => {
@@ -209,10 +229,10 @@ test("--once works inside another run that holds the same lock, and with a named
   const named = [1, 2].map(() => runInProcess([kept, "--as", as, "--once", "x", "--", "true"]));
 
   expect(inner.code).toBe(0);
-  expect(await lock(outer)).toMatchObject({ note: "x" });
+  expect(await keysOf(outer)).toBe(1);
   expect(eventNames(skipped)).toEqual(["acquired", "skipped", "kept"]);
   expect(codesOf(await Promise.all(named))).toEqual([0, 0]);
-  expect(await lock(kept)).toMatchObject({ state: "held", note: "x" });
+  expect([(await lock(kept))["state"], await keysOf(kept)]).toEqual(["held", 1]);
 });
 
 test("`holdfast note` writes a note for the next holder, and exits with 90 if the lock was lost", async () => {

@@ -82,7 +82,7 @@ describe("--schedule", () => {
     );
   });
 
-  it("rejects a host with another default zone or a clock far ahead, and warns of other mistakes", async () => {
+  it("rejects a host with a clock far ahead and a second schedule, and ignores the host's zone", async () => {
     const lock = name();
     const ahead = join(cluster.directory, "ahead.cjs");
     writeFileSync(ahead, "const { now } = Date; Date.now = () => now() + 400_000;");
@@ -97,10 +97,8 @@ describe("--schedule", () => {
       stderr: expect.stringMatching(pattern),
     });
 
+    expect(await host(["--schedule", expression], { TZ: "Asia/Tokyo" })).toMatchObject(ends(0, /^$/));
     for (const more of [[], ["--if-held", "skip", "--at-least", "1h"]]) {
-      expect(await host(["--schedule", expression, ...more], { TZ: "Asia/Tokyo" })).toMatchObject(
-        ends(64, /--time-zone .*UTC.*Tokyo/),
-      );
       expect(await host([...daily, ...more], { NODE_OPTIONS: `--require ${ahead}` })).toMatchObject(
         ends(64, /minutes ahead/),
       );
@@ -110,9 +108,26 @@ describe("--schedule", () => {
     expect(await host(["--schedule", "0 0 31 2 *"])).toMatchObject(ends(64, /--schedule never fires/));
     const yearly = `0 0 1 ${((now.getUTCMonth() + 6) % 12) + 1} *`;
     expect(await host(["--schedule", yearly, "--time-zone", "UTC"])).toMatchObject(
-      ends(0, /has changed.*\n.*is skipped/),
+      ends(64, /has already succeeded/),
     );
     expect(await jobOf(lock)).toMatchObject({ state: "ok" });
+  });
+
+  it("lists a superseded run in the history", async () => {
+    const lock = name();
+    const behind = join(cluster.directory, "behind.cjs");
+    writeFileSync(behind, "const { now } = Date; Date.now = () => now() - 86_400_000;");
+    await pidsAfter(run([lock, "-c", "echo pids $$; sleep 600"]), "pids");
+    const environment = { HOLDFAST_ENDPOINTS: cluster.urls.join(), NODE_OPTIONS: `--require ${behind}` };
+    const stale = start(["run", lock, ...daily, "--", "echo", "ran"], { environment });
+    await until(async () => (await request("GET", `/v1/locks/${lock}`)).body["queueLength"] === 1);
+
+    run([lock, ...daily, "--", "true"]);
+
+    expect(await stale.ended).toMatchObject({ code: 75, stdout: "" });
+    await expect
+      .poll(async () => (await request("GET", `/v1/history?name=${lock}`)).body["items"], { timeout: 30_000 })
+      .toContainEqual(expect.objectContaining({ reason: "superseded" }));
   });
 
   it("does not skip because of its own hold, if an outage prevents the start", async () => {
@@ -165,16 +180,13 @@ describe("a monitored command", () => {
     expect((await run([...args, "echo", "ran"]).ended).stdout).toBe("ran\n");
   });
 
-  it("is recorded if it releases its own claim, and a manual run is marked", async () => {
+  it("is recorded if it releases its own claim, and other work is not", async () => {
     const lock = name();
 
     await run([lock, ...monitored, "-c", `${commandLine(["release"])} "$HOLDFAST_CLAIM" && exit 3`]).ended;
     await run([lock, "--", "true"]).ended;
 
-    expect((await jobOf(lock))?.runs.map(({ exitCode, manual }) => [exitCode, manual])).toEqual([
-      [0, true],
-      [3, undefined],
-    ]);
+    expect((await jobOf(lock))?.runs.map(({ exitCode }) => exitCode)).toEqual([3]);
   });
 
   it("is lost if it is killed beside a step that keeps the hold and succeeds", async () => {

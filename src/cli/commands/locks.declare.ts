@@ -76,7 +76,7 @@ export const lockCommands: CommandTable = {
           "terminate the command before the lock has been held this long (exit code 91)",
         "--schedule <cron>":
           "run once per scheduled time of this cron expression, and monitor the job; your scheduler starts the run",
-        "--time-zone <zone>": "the schedule's time zone, such as Europe/Berlin (default: this host's)",
+        "--time-zone <zone>": "the schedule's time zone, such as Europe/Berlin (required for a new job)",
       }),
       ...target,
       ...grouped(claimGroup, {

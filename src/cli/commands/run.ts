@@ -17,22 +17,29 @@ import { exitCodeBeforeStart, planRun, type RunOptions, type RunPlan } from "../
 import { capThreadPool } from "../run/process/reserves.ts";
 import { createRunReport, withOverloadNotice } from "../run/report.ts";
 import { Run } from "../run/run.ts";
-import { scheduledRunOf } from "../run/schedule.ts";
+import { type ScheduledRun, scheduledRunOf, scheduleOf } from "../run/schedule.ts";
 import { signalExitCode, watchRunSignals } from "../signals.ts";
 import { flush, isBackedUp, queueWrites } from "../stderr-queue.ts";
 
 export async function run(invocation: Invocation<RunOptions>, host = processHost): Promise<number> {
-  return runUnder(host, invocation, async (parts, retryUntilMs) => {
-    const { plan, report, signals } = parts;
+  return runUnder(host, invocation, async (parts, scheduled) => {
+    const { plan, options, report, signals } = parts;
+    const retryUntilMs = options.hasExplicitTimeout === true ? 0 : (scheduled?.retryUntilMs ?? 0);
     for (let { waitMs } = plan; ; ) {
-      const attempt = new Run({ ...parts, plan: { ...plan, waitMs } });
+      let attempt: Run | undefined;
       try {
+        const stopped = signals.untilStopped();
+        const schedule = scheduled && (await scheduleOf(parts, scheduled, stopped));
+        stopped.throwIfAborted();
+        attempt = new Run({ ...parts, plan: { ...plan, waitMs, schedule } });
         return await attempt.execute();
       } catch (error) {
+        const earlySignal = attempt === undefined ? signals.lastStopSignal() : undefined;
+        if (earlySignal !== undefined) return signalExitCode(earlySignal);
         const leftMs = retryUntilMs - host.readClocks().wallMs;
-        if (attempt.isStarted || !isOutage(error) || leftMs <= retryDelayMs) throw error;
+        if (attempt?.isStarted === true || !isOutage(error) || leftMs <= retryDelayMs) throw error;
         // Other hosts may have skipped because of this hold, so this host must not skip because of it too.
-        if (attempt.wasGranted && waitMs !== undefined) waitMs = Math.max(waitMs, leftMs);
+        if (attempt?.wasGranted === true && waitMs !== undefined) waitMs = Math.max(waitMs, leftMs);
         report.hint("again", `${plan.name}: trying again: ${error.failure.detail}`);
       }
       await sleep(retryDelayMs, signals.untilStopped(), host).catch(() => undefined);
@@ -102,7 +109,7 @@ const transientCodes: ReadonlySet<number> = new Set([exitCodes.unavailable, exit
 async function runUnder(
   host: RunHost,
   { operands, options, output, argv }: Invocation<RunOptions>,
-  start: (parts: RunParts, retryUntilMs: number) => Promise<number>,
+  start: (parts: RunParts, scheduled: ScheduledRun | undefined) => Promise<number>,
 ): Promise<number> {
   capThreadPool();
   const words = operands.filter((word) => word !== undefined);
@@ -114,9 +121,7 @@ async function runUnder(
   let plan: RunPlan | undefined;
   try {
     const scheduled = await scheduledRunOf(options, host);
-    plan = { ...planRun(options, words, argv), schedule: scheduled?.schedule };
-    for (const { code, message } of scheduled?.warnings ?? [])
-      report.warn(code, `warning: ${message}`, { lock: plan.name });
+    plan = planRun(options, words, argv);
     const retryUntilMs = options.hasExplicitTimeout === true ? undefined : scheduled?.retryUntilMs;
     const timeout = Math.min(
       options.timeout,
@@ -138,7 +143,7 @@ async function runUnder(
     const parts = { host, enclosing: readEnclosing(env), plan, options, client, signals, report, cleanup };
     const stopSignal = signals.lastStopSignal();
     if (stopSignal !== undefined) return signalExitCode(stopSignal);
-    return await start(parts, retryUntilMs ?? 0).finally(() => cleanup.finish());
+    return await start(parts, scheduled).finally(() => cleanup.finish());
   } catch (error) {
     if (!(error instanceof CliError)) throw error;
     const { failure } = error;

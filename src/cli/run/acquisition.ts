@@ -201,7 +201,7 @@ export class Acquisition {
       client.learnMembers(),
     ]);
     this.#warnOfGrace(lockDelayMs);
-    const { wanted, maxHoldMs, minHoldMs } = plan;
+    const { wanted, maxHoldMs, minHoldMs, schedule } = plan;
     const { latest, newer } = options;
     const rank = { latest, latestNumber: latest === undefined ? undefined : newer };
     // Permits are always released when the command that acquired them exits.
@@ -213,6 +213,7 @@ export class Acquisition {
       maxHoldMs,
       minHoldMs,
       ...rank,
+      schedule,
       scope,
       isStandby: isStandby(this.#parts),
       signal,

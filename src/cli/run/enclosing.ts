@@ -22,6 +22,8 @@ export interface Enclosing extends EnclosingClaims {
 /** What a run passes on. */
 export interface CommandContext {
   readonly held: HeldClaim;
+  /** Replaces the note in the grant. */
+  readonly note?: string | undefined;
   readonly sessionId: string;
   readonly owner: string;
   /** The IDs of all claims that enclose the command, outermost first. */
@@ -50,7 +52,16 @@ export function readEnclosing(environment: NodeJS.ProcessEnv): Enclosing {
  * values inherited from an enclosing run would be wrong.
  */
 export function commandEnvironment(
-  { held: { hold, view }, sessionId, owner, claimIds, endpoints, isMonitored, scheduledAt }: CommandContext,
+  {
+    held: { hold, view },
+    sessionId,
+    owner,
+    claimIds,
+    endpoints,
+    isMonitored,
+    scheduledAt,
+    note,
+  }: CommandContext,
   environment: NodeJS.ProcessEnv,
 ): NodeJS.ProcessEnv {
   const { names, sequencers } = hold;
@@ -73,7 +84,7 @@ export function commandEnvironment(
     HOLDFAST_SLOT: hold.slots[0]?.toString(),
     HOLDFAST_SLOTS: hold.slots.length === 0 ? undefined : hold.slots.join(","),
     // A semaphore has no note, so the enclosing lock's is passed on.
-    HOLDFAST_NOTE: (lock === undefined ? inherited["HOLDFAST_NOTE"] : lock.note) ?? "",
+    HOLDFAST_NOTE: (lock === undefined ? inherited["HOLDFAST_NOTE"] : (note ?? lock.note)) ?? "",
     HOLDFAST_CLAIM: hold.claimId,
     HOLDFAST_CLAIMS: claimIds.join(" "),
     HOLDFAST_SESSION: sessionId,

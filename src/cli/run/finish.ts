@@ -5,7 +5,6 @@
 
 import { printable } from "../../base/printable.ts";
 import { shellQuote } from "../../base/shell-quote.ts";
-import { recordOnce } from "../../clients/typescript/jobs/index.ts";
 import type { OutcomeReport } from "../../clients/typescript/protocol/index.ts";
 import type { ClientSession } from "../../clients/typescript/session/index.ts";
 import { type HeldClaim, releaseMsMax } from "../claims.ts";
@@ -14,7 +13,6 @@ import { age, formatNoteLine } from "../messages.ts";
 import { enclosingHolder, type RunParts } from "./acquisition.ts";
 import { closeUnlessBorrowed } from "./borrowers.ts";
 import type { Monitoring } from "./monitoring.ts";
-import { noteHoldOf } from "./once.ts";
 import { type AttemptFacts, outcomeOf } from "./outcome.ts";
 import { childExitCode } from "./plan.ts";
 import type { ReleaseWatch } from "./release-watch.ts";
@@ -118,7 +116,7 @@ async function endLostHold(
 
 /** Records a job's key as done if it has succeeded. Returns the facts after that. */
 async function recordIfDone(ending: Ending, facts: AttemptFacts): Promise<AttemptFacts> {
-  const { client, monitoring, report, hold, session } = ending;
+  const { monitoring, report, hold } = ending;
   const { marker: once } = monitoring;
   const { name } = hold;
   if (once === undefined) return facts;
@@ -129,7 +127,7 @@ async function recordIfDone(ending: Ending, facts: AttemptFacts): Promise<Attemp
   }
   if (outcome !== "succeeded") return facts;
   const written = await retryUntilDecided({ ...ending, isHeld: () => isHeld(ending) }, (limits) =>
-    recordOnce((apiRequest) => client.request({ ...apiRequest, ...limits }), noteHoldOf(session, hold), once),
+    monitoring.record(limits),
   );
   if (written.kind === "done") return facts;
   if (written.kind === "lost") return reportUnprotected(ending, facts, written.detail);
@@ -148,7 +146,7 @@ async function endHold(ending: Ending, facts: AttemptFacts, wasHeld: boolean): P
   }
   if (releasedBy === "caller") return release(ending, facts, wasHeld);
   if (!wasHeld) return reportUnprotected(ending, facts, `${enclosingHolder(ending)} lost ${hold.name}`);
-  await endStep(ending, reportOf(facts));
+  if (!ending.monitoring.hasReported) await endStep(ending, reportOf(facts));
   if (releasedBy === "named-holder") reportKept(ending, session);
   return facts;
 }

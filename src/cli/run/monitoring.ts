@@ -1,14 +1,15 @@
-/** Reports a run's attempt to the cluster. Only a schedule can keep the command from running. */
+/** Starts a run's attempt, learns whether its job is due, and reports the outcome. */
 import type { JobsView } from "../../api/types.ts";
+import { present } from "../../base/assert.ts";
 import { isUnsuccessful } from "../../base/job-outcomes.ts";
 import type { Hold } from "../../clients/typescript/acquire/index.ts";
 import {
+  type AttemptPlan,
   type AttemptStart,
   type EnclosingClaims,
   JobAttempt,
   type JobPolicy,
   jobPolicyOf,
-  type OnceMarker,
   startJobTimeoutMs,
 } from "../../clients/typescript/jobs/index.ts";
 import {
@@ -19,12 +20,13 @@ import {
 } from "../../clients/typescript/protocol/index.ts";
 import type { ClientSession } from "../../clients/typescript/session/index.ts";
 import { type ApiResponse, viewOf } from "../../clients/typescript/values/index.ts";
-import { apiFailure, detailOf } from "../api-failure.ts";
+import { apiFailure } from "../api-failure.ts";
 import { CliError, exitCodes } from "../exit-codes.ts";
 import type { HttpClient } from "../http-client.ts";
-import type { RunPlan } from "./plan.ts";
+import { recordOnce } from "./note-markers.ts";
+import { checkByNote, noteHoldOf, notStarted, reportSkip, type Skip } from "./once.ts";
+import type { OnceMarker, RunPlan } from "./plan.ts";
 import type { RunReport } from "./report.ts";
-import { scheduleFlagOf } from "./schedule.ts";
 
 interface MonitoringParts {
   readonly plan: RunPlan;
@@ -41,6 +43,12 @@ export class Monitoring {
   readonly attempt: JobAttempt;
   /** What a success records. A scheduled job gets it from `start`. */
   #marker: OnceMarker | undefined;
+  /** True if the cluster is below lock machine version 15. */
+  #usesNotes = false;
+  /** The lock's note when the job was found due. Another step may have written it since the grant. */
+  note: string | undefined;
+  /** True once the job's record has reported its success. */
+  hasReported = false;
   /** The end of the command's stderr, or why it did not start. */
   error: string | undefined;
 
@@ -50,11 +58,15 @@ export class Monitoring {
     this.#hold = hold;
     this.#policy = jobPolicyOf(hold.facts, hold.claimId, parts.enclosing);
     this.#marker = parts.plan.once;
-    this.attempt = new JobAttempt(session, hold.claimId, this.#policy.report !== "release");
+    this.attempt = new JobAttempt(
+      session,
+      hold.claimId,
+      this.#policy.report !== "release" && this.#isAnnounced,
+    );
   }
 
   get marker(): OnceMarker | undefined {
-    return this.#marker && this.attempt.ownMarker(this.#marker);
+    return this.#marker;
   }
 
   get isMonitored(): boolean {
@@ -66,35 +78,89 @@ export class Monitoring {
     return this.isMonitored || this.#policy.report === "step";
   }
 
-  /** Returns false if the scheduled time is done. Without a schedule, rejects only if `signal` is aborted. */
-  async start(signal: AbortSignal): Promise<boolean> {
-    if (!this.#isAnnounced) return true;
+  /**
+   * Starts the attempt, and returns false if the job is done. Unless the run has a key, a number or a schedule,
+   * rejects only if `signal` is aborted.
+   */
+  async start(signal: AbortSignal, isShared: boolean): Promise<boolean> {
     const { plan, client, report } = this.#parts;
-    const { name, overdueAfterMs, schedule } = plan;
-    const timeoutMs = schedule === undefined ? startJobTimeoutMs() : client.timeoutMs;
-    const attemptPlan = { lock: this.#hold.names[0], jobKey: plan.once?.note, overdueAfterMs, schedule };
-    try {
-      const start = await this.attempt.start(
-        (request) => client.request({ ...request, timeoutMs, signal }),
-        attemptPlan,
-        signal,
-      );
-      if (start.kind !== "started") throw failureOf(start, schedule !== undefined);
-      const { due, jobKey, note, warnings } = start;
-      for (const { code, message } of warnings) report.warn(code, `warning: ${message}`, { lock: name });
-      if (jobKey !== undefined) this.#marker = { note: jobKey, number: undefined };
-      if (!due)
-        report.hint("skipped", `skipped: ${jobKey} or a later time is already done; --rerun runs it anyway`, {
-          lock: name,
-          note,
-        });
-      return due;
-    } catch (error) {
-      if (schedule !== undefined || !(error instanceof CliError)) throw error;
-      const text = `warning: ${name} runs without monitoring: ${error.failure.detail}`;
-      if (this.isMonitored) report.warn("unmonitored", text, { lock: name });
-      return true;
+    const { name, once: marker, schedule } = plan;
+    const request: HttpClient["request"] = (apiRequest) => client.request({ ...apiRequest, signal });
+    const overdueAfterMs = this.isMonitored ? plan.overdueAfterMs : undefined;
+    const [lock = ""] = this.#hold.names;
+    const common = { lock, overdueAfterMs, schedule };
+    let skip: Skip | undefined;
+    if ((marker ?? schedule) === undefined) await this.#announce(common, signal);
+    else {
+      const key = marker?.number === undefined ? { jobKey: marker?.note } : { jobNumber: marker.number };
+      const start = await this.attempt.start(request, { ...common, ...key, once: true }, signal);
+      this.#usesNotes = start.kind === "unsupported";
+      skip = this.#usesNotes ? await this.#startByNote(common, request, signal) : this.#handleStart(start);
     }
+    if (skip === undefined) return true;
+    if (schedule === undefined) reportSkip(report, skip, isShared);
+    else {
+      const text = `skipped: ${skip.marker.note} is already done; --rerun runs it anyway`;
+      report.hint("skipped", text, { lock: name, note: skip.note });
+    }
+    return false;
+  }
+
+  /** Returns undefined if the job is due. Throws CliError unless the cluster has decided that. */
+  #handleStart(start: AttemptStart): Skip | undefined {
+    const { plan, report } = this.#parts;
+    if (start.kind === "rejected") throw notStarted(apiFailure(start.response));
+    if (start.kind === "unsupported") {
+      const detail = `the cluster runs a release before ${start.release}: upgrade every member`;
+      throw new CliError({ exitCode: exitCodes.unavailable, code: "config-conflict", detail });
+    }
+    const { due, jobKey, reason = "done", note = "", warnings } = start;
+    for (const { code, message } of warnings) report.warn(code, `warning: ${message}`, { lock: plan.name });
+    if (jobKey !== undefined) this.#marker = { note: jobKey, number: undefined };
+    this.note = start.note;
+    if (due) return undefined;
+    return { lock: this.#hold.names[0] ?? "", marker: present(this.#marker, "skipped job"), reason, note };
+  }
+
+  /** Starts an attempt that decides nothing. If that fails, the command runs unmonitored. */
+  async #announce(attemptPlan: AttemptPlan, signal: AbortSignal): Promise<void> {
+    if (!this.#isAnnounced) return;
+    const { plan, client, report } = this.#parts;
+    const timeoutMs = startJobTimeoutMs();
+    const send: HttpClient["request"] = (request) => client.request({ ...request, timeoutMs, signal });
+    try {
+      this.#handleStart(await this.attempt.start(send, attemptPlan, signal));
+    } catch (error) {
+      if (!(error instanceof CliError)) throw error;
+      const text = `warning: ${plan.name} runs without monitoring: ${error.failure.detail}`;
+      if (this.isMonitored) report.warn("unmonitored", text, { lock: plan.name });
+    }
+  }
+
+  /** Below lock machine version 15, the cluster decides only for a schedule, and compares no zone rules. */
+  async #startByNote(
+    { schedule: given, ...common }: AttemptPlan,
+    request: HttpClient["request"],
+    signal: AbortSignal,
+  ): Promise<Skip | undefined> {
+    if (given !== undefined) {
+      const { utcOffsetSeconds: _offset, timeZoneRules: _rules, ...schedule } = given;
+      return this.#handleStart(await this.attempt.start(request, { ...common, schedule }, signal));
+    }
+    const marker = present(this.#marker, "key or number");
+    await this.#announce({ ...common, jobKey: marker.note }, signal);
+    return checkByNote(request, noteHoldOf(this.#session, this.#hold), marker);
+  }
+
+  /** Records a job that was due as done. Idempotent. */
+  async record(limits: ReportLimits): Promise<ApiResponse> {
+    const send: HttpClient["request"] = (request) => this.#parts.client.request({ ...request, ...limits });
+    const marker = present(this.#marker, "key or number");
+    if (this.#usesNotes)
+      return recordOnce(send, noteHoldOf(this.#session, this.#hold), marker, this.attempt.confirmedId);
+    const response = await this.attempt.record(send, exitCodes.ok);
+    this.hasReported = response.status === 200;
+    return response;
   }
 
   /** Adds what identifies the attempt. */
@@ -136,16 +202,4 @@ export class Monitoring {
     const jobs = viewOf<JobsView>(response)?.items ?? [];
     return jobs.some((job) => job.name === name && job.runningSince !== undefined);
   }
-}
-
-function failureOf(start: Exclude<AttemptStart, { kind: "started" }>, isScheduled: boolean): CliError {
-  if (start.kind === "rejected" && isScheduled) return apiFailure(start.response, scheduleFlagOf);
-  const why =
-    start.kind === "rejected"
-      ? detailOf(start.response)
-      : `the cluster runs a release before ${start.release}`;
-  const detail = isScheduled
-    ? `--schedule is not supported: ${why}. Upgrade every member, or use --once.`
-    : why;
-  return new CliError({ exitCode: exitCodes.unavailable, code: "config-conflict", detail });
 }

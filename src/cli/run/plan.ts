@@ -7,10 +7,11 @@
 import { overdueAfterMsMax, overdueAfterMsMin, utf8Length } from "../../api/names.ts";
 import { unreachable } from "../../base/assert.ts";
 import { shellQuote } from "../../base/shell-quote.ts";
-import type { AttemptPlan, OnceMarker } from "../../clients/typescript/jobs/index.ts";
+import type { AttemptPlan } from "../../clients/typescript/jobs/index.ts";
 import type { ClaimStatus } from "../../clients/typescript/session/index.ts";
 import { type RequestedResources, wantedName } from "../../clients/typescript/values/index.ts";
 import { type CliFailure, exitCodes, usageError } from "../exit-codes.ts";
+import { formatNoteLine } from "../messages.ts";
 import { checkTarget, lockNameOf, noteOf, type TargetOptions, wantedOf } from "../operands.ts";
 import type { ClientFlags } from "../options.ts";
 import { type EndSignal, type ForwardedName, signalExitCode } from "../signals.ts";
@@ -48,6 +49,14 @@ export interface RunOptions extends ClientFlags, TargetOptions {
   readonly json?: boolean;
 }
 
+/** What a job's success records. */
+export interface OnceMarker {
+  /** The key, or the digits of the number. */
+  readonly note: string;
+  /** Set for `--newer`. */
+  readonly number: number | undefined;
+}
+
 export interface RunPlan {
   /** All claimed names, for use in messages. */
   readonly name: string;
@@ -67,7 +76,7 @@ export interface RunPlan {
   readonly metadata: Readonly<Record<string, string>> | undefined;
   readonly once: OnceMarker | undefined;
   readonly overdueAfterMs: number | undefined;
-  /** Added from `scheduledRunOf`, which reads the clock. */
+  /** Added from `scheduleOf`, which reads the clock. */
   readonly schedule?: AttemptPlan["schedule"];
   readonly keepsStderr: boolean;
   readonly leftovers: LeftoverPolicy;
@@ -158,13 +167,15 @@ function onceOf(options: RunOptions): OnceMarker | undefined {
   if (once !== undefined && newer !== undefined)
     throw usageError("--once and --newer are mutually exclusive: --newer already runs each number only once");
   if (shared === true || (permits ?? slots) !== undefined)
-    throw usageError(
-      `${flag} writes the lock's note, which requires an exclusive lock: remove -s, --permits or --slots`,
-    );
+    throw usageError(`${flag} requires an exclusive lock: remove -s, --permits or --slots`);
   if (newer !== undefined) return { note: String(newer), number: newer };
   if (once === "")
     throw usageError('--once needs a key that distinguishes this run from the next, such as "$(date +%F)"');
   if (utf8Length(once ?? "") > noteBytesMax) throw usageError(`--once must be at most ${noteBytesMax} bytes`);
+  if (/\$[({]|`/.test(once ?? ""))
+    throw usageError(
+      `the key ${shellQuote(formatNoteLine(once ?? ""))} is an unexpanded substitution, so it would never change: let a shell expand it, as in "$(date +%F)"`,
+    );
   return { note: noteOf(once ?? "", "--once"), number: undefined };
 }
 

@@ -3,18 +3,15 @@
 import { errorMessageOf } from "../../base/error-message.ts";
 import type { OutcomeReport } from "../../clients/typescript/protocol/index.ts";
 import { CliError, exitCodes } from "../exit-codes.ts";
-import type { HttpClient } from "../http-client.ts";
 import { sessionLost } from "../sessions.ts";
 import type { StopReason } from "../signals.ts";
 import { Acquisition, type RunParts } from "./acquisition.ts";
 import { commandEnvironment } from "./enclosing.ts";
 import { finish, reportKept } from "./finish.ts";
 import { Monitoring } from "./monitoring.ts";
-import { isDue, noteHoldOf } from "./once.ts";
 import { checkCommand } from "./process/child.ts";
 import { captureStderr, type StderrTail } from "./process/stderr-tail.ts";
 import { ReleaseWatch } from "./release-watch.ts";
-import { checkHost } from "./schedule.ts";
 import type { Acquired } from "./session.ts";
 import { StepLease } from "./step-lease.ts";
 import { firstTermination, supervise } from "./supervise.ts";
@@ -77,17 +74,16 @@ export class Run {
   }
 
   async execute(): Promise<number> {
-    const { plan, client, signals, report } = this.#parts;
+    const { plan, signals, report } = this.#parts;
     // A monitored job acquires its lock anyway, to report the failure.
     if (this.#commandError !== undefined && (plan.overdueAfterMs ?? plan.schedule) === undefined)
       throw this.#commandError;
     const stopped = signals.untilStopped();
     let monitoring: Monitoring | undefined;
     try {
-      await checkHost(client, plan, stopped);
       const acquired = await this.#acquisition.acquire(stopped);
       monitoring = new Monitoring(this.#parts, acquired.session, acquired.held.hold);
-      if ((await monitoring.start(stopped)) && (await this.#isDue(acquired, stopped)))
+      if (await monitoring.start(stopped, acquired.guard !== undefined))
         return await this.#runCommand(acquired, monitoring, stopped);
       if (acquired.held.hold.policy.releasedBy === "named-holder") reportKept(this.#parts, acquired.session);
       await this.#acquisition.abandon({ outcome: "skipped" }, monitoring);
@@ -129,14 +125,6 @@ export class Run {
     return stderr?.end();
   }
 
-  async #isDue({ session, held, guard }: Acquired, signal: AbortSignal): Promise<boolean> {
-    const { client, plan, report } = this.#parts;
-    if (plan.once === undefined) return true;
-    const request: HttpClient["request"] = (apiRequest) => client.request({ ...apiRequest, signal });
-    const hold = noteHoldOf(session, held.hold);
-    return isDue({ request, report, hold, marker: plan.once, isShared: guard !== undefined });
-  }
-
   async #runCommand(acquired: Acquired, monitoring: Monitoring, stopped: AbortSignal): Promise<number> {
     if (this.#commandError !== undefined) throw this.#commandError;
     const { host, plan, client, signals, report } = this.#parts;
@@ -157,6 +145,7 @@ export class Run {
       sessionId: session.id,
       endpoints: client.endpoints,
       isMonitored: monitoring.isMonitored,
+      note: monitoring.note,
       scheduledAt: plan.schedule && monitoring.marker?.note,
     };
     const environment = commandEnvironment(context, host.process.env);

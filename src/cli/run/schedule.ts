@@ -1,33 +1,29 @@
 /** `--schedule`: validates it before the run acquires its lock, and derives the defaults that it implies. */
-import { dueWithinMsDefault, overdueAfterMsMax, overdueAfterMsMin } from "../../api/names.ts";
+import { dueWithinMsDefault, overdueAfterMsMax, overdueAfterMsMin, punctualMsMax } from "../../api/names.ts";
+import type { ScheduleBody } from "../../api/schemas.ts";
 import type { JobsView } from "../../api/types.ts";
-import { namesIn, viewOf } from "../../clients/typescript/values/index.ts";
-import { clockErrorOf, formatZoneConflict } from "../../server/schedules/host-errors.ts";
-import type { ScheduleWarning } from "../../server/schedules/schedule.ts";
-import { CliError, exitCodes, usageError } from "../exit-codes.ts";
-import type { HttpClient } from "../http-client.ts";
+import { trimName } from "../../base/trim-name.ts";
+import { zoneRulesOf } from "../../clients/typescript/jobs/index.ts";
+import { namesIn } from "../../clients/typescript/values/index.ts";
+import type { Schedule } from "../../server/schedules/schedule.ts";
+import { mustSucceed } from "../api-failure.ts";
+import { usageError } from "../exit-codes.ts";
+import { type HttpClient, pathWith } from "../http-client.ts";
 import type { RunHost } from "./host.ts";
 import type { RunOptions, RunPlan } from "./plan.ts";
 
 /** Long enough to outlast a restart of the whole cluster. */
 export const scheduledTtlMs = 120_000;
-const checkHostMsMax = 5_000;
 
 export interface ScheduledRun {
-  readonly schedule: NonNullable<RunPlan["schedule"]>;
+  readonly expression: string;
+  /** Undefined without `--time-zone`. */
+  readonly timeZone: string | undefined;
+  readonly startedAtMs: number;
+  readonly dueWithinMs: number;
+  readonly rerun: boolean;
   /** The wall time until which to retry an unreachable cluster. */
   readonly retryUntilMs: number;
-  readonly warnings: readonly ScheduleWarning[];
-}
-
-const flags: Readonly<Record<string, string>> = {
-  "/schedule/expression": "--schedule",
-  "/schedule/timeZone": "--time-zone",
-  "/schedule/startedAtMs": "this host's time",
-};
-
-export function scheduleFlagOf(path: string): string {
-  return flags[path] ?? path;
 }
 
 /** Returns undefined without `--schedule`. Throws a usage error. */
@@ -44,65 +40,50 @@ export async function scheduledRunOf(options: RunOptions, host: RunHost): Promis
   const dueWithinMs = Math.min(Math.max(dueWithin ?? maxHold, overdueAfterMsMin), overdueAfterMsMax);
   if (dueWithin !== undefined && dueWithin !== dueWithinMs)
     throw usageError("--due-within must be between 1s and 400d");
-  // Other runs start faster without these modules.
-  const { hostZoneWarningsOf, readHostZone } = await import("./host-zone.ts");
-  const { abbreviationWarningsOf, parseSchedule } = await import("../../server/schedules/schedule.ts");
-  const parsed = parseSchedule(given, zone ?? readHostZone(host.process.env));
-  if ("message" in parsed) {
-    const why =
-      parsed.field === "timeZone" && zone === undefined ? "this host's time zone is unknown, so " : "";
-    throw usageError(`${why}${scheduleFlagOf(`/schedule/${parsed.field}`)} ${parsed.message}`);
-  }
-  const { expression, timeZone } = parsed;
+  const { expression, occurrenceAt } = await parse(given, zone ?? "UTC");
   const startedAtMs = Math.floor(host.readClocks().wallMs - 1_000 * host.process.uptime());
+  const { wallMs, nextWallMs } = occurrenceAt(startedAtMs);
+  // Until the zone is known, only the interval is.
+  const nextMs = zone === undefined ? startedAtMs + nextWallMs - wallMs : nextWallMs;
   return {
-    schedule: {
-      expression,
-      timeZone,
-      startedAtMs,
-      dueWithinMs,
-      timeZoneDefaulted: zone === undefined,
-      rerun: rerun === true,
-    },
-    retryUntilMs: Math.min(startedAtMs + dueWithinMs, parsed.occurrenceAt(startedAtMs).nextWallMs),
-    // The leader gets the canonical name, so it cannot warn of an abbreviation.
-    warnings:
-      zone === undefined
-        ? await hostZoneWarningsOf(host, parsed, startedAtMs)
-        : abbreviationWarningsOf(zone, timeZone),
+    expression,
+    // Node.js maps some names to old ones, such as Europe/Kiev, which the system may not have.
+    timeZone: zone?.trim(),
+    startedAtMs,
+    dueWithinMs,
+    rerun: rerun === true,
+    retryUntilMs: Math.min(startedAtMs + dueWithinMs, nextMs),
   };
 }
 
-/**
- * Throws if the leader would reject this host's clock or default time zone. The leader checks them only after the
- * grant, when hosts that do not wait may already have skipped the job. If the job cannot be read, the run continues.
- */
-export async function checkHost(
-  client: HttpClient,
-  { schedule, wanted, waitMs, minHoldMs }: RunPlan,
-  signal: AbortSignal,
-): Promise<void> {
-  if (schedule === undefined || (waitMs ?? minHoldMs) === undefined) return;
-  const [name = ""] = namesIn(wanted);
-  const path = `/v1/jobs?${new URLSearchParams({ name }).toString()}`;
-  const timeoutMs = Math.min(client.timeoutMs, checkHostMsMax);
-  const jobs = await client
-    .request({ method: "GET", path, timeoutMs, signal })
-    .then(viewOf<JobsView>, () => undefined);
-  signal.throwIfAborted();
-  if (jobs === undefined) return;
-  const { startedAtMs, timeZone, timeZoneDefaulted } = schedule;
-  const clockError = clockErrorOf(startedAtMs, Date.parse(jobs.at));
-  if (clockError !== undefined) throw invalid("/schedule/startedAtMs", clockError);
-  const stored = jobs.items[0]?.schedule?.timeZone ?? timeZone;
-  if (timeZoneDefaulted === true && stored !== timeZone)
-    throw invalid("/schedule/timeZone", formatZoneConflict(stored, timeZone));
+async function parse(expression: string, zone: string): Promise<Schedule> {
+  // Other runs start faster without this module.
+  const { parseSchedule } = await import("../../server/schedules/schedule.ts");
+  const parsed = parseSchedule(expression, zone);
+  if (!("message" in parsed)) return parsed;
+  throw usageError(`${parsed.field === "timeZone" ? "--time-zone" : "--schedule"} ${parsed.message}`);
 }
 
-function invalid(path: string, message: string): CliError {
-  return new CliError({
-    exitCode: exitCodes.usage,
-    code: "invalid",
-    detail: `${scheduleFlagOf(path)} ${message}`,
-  });
+/** Returns the schedule to send. Without `--time-zone`, reads the job's stored zone. Rejects with CliError. */
+export async function scheduleOf(
+  { host, client, plan }: { readonly host: RunHost; readonly client: HttpClient; readonly plan: RunPlan },
+  { expression, timeZone: given, startedAtMs, dueWithinMs, rerun }: ScheduledRun,
+  signal: AbortSignal,
+): Promise<ScheduleBody> {
+  const timeZone = given ?? (await readStoredZone(client, plan, signal));
+  const { wallMs } = (await parse(expression, timeZone)).occurrenceAt(startedAtMs);
+  // The scheduler has the system's rules. A punctual start shows that those of Node.js agree with them.
+  const isPunctual = Math.abs(startedAtMs - wallMs) <= punctualMsMax;
+  const systemRules = isPunctual ? undefined : await host.readZoneRules(timeZone, startedAtMs);
+  const rules = systemRules ?? zoneRulesOf(timeZone, startedAtMs);
+  return { expression, timeZone, startedAtMs, ...rules, dueWithinMs, timeZoneDefaulted: !given, rerun };
+}
+
+async function readStoredZone(client: HttpClient, { wanted }: RunPlan, signal: AbortSignal): Promise<string> {
+  const path = pathWith("/v1/jobs", { name: trimName(namesIn(wanted)[0] ?? "") });
+  const [job] = mustSucceed<JobsView>(await client.request({ method: "GET", path, signal })).body.items;
+  if (job?.schedule !== undefined) return job.schedule.timeZone;
+  throw usageError(
+    "a new scheduled job requires --time-zone: pass the zone of your scheduler, such as UTC or Europe/Berlin. For cron, `timedatectl` shows it",
+  );
 }

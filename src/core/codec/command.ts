@@ -7,6 +7,7 @@
 
 import {
   type Command,
+  type JobMarker,
   type KeyChange,
   type OwnClaim,
   type ResourceRequest,
@@ -123,6 +124,7 @@ const scheduledStart = record<ScheduledStart>({
   isRerun: flag,
   noteBytesMax: maybe(count),
 });
+const marker = added(array(record<JobMarker>({ text: longText, isKey: flag, bytesMax: maybe(count) })));
 const semaphoreFields = { name, capacity: count };
 const killFields = { sessionRef: id, note };
 
@@ -151,6 +153,7 @@ const commands = new Kinds<UnstampedCommand>(
       ...laterTerms,
       isStandby: added(flag),
       acks: added(list(count)),
+      isScheduled: added(flag),
     },
     release: { ...claimFields, exitCode: added(count), report: added(jobReport) },
     cancel: { claimId: id, fence: maybe(count) },
@@ -193,7 +196,7 @@ const commands = new Kinds<UnstampedCommand>(
     },
     "remove-notes": { notes: list(record({ name, wallMs: count })) },
     "start-job": { ...claimFields, overdueAfterMs: atLeastOne, jobsMax: count, isStep: added(flag) },
-    "report-job": { ...claimFields, report: jobReport, attemptId: added(id) },
+    "report-job": { ...claimFields, report: jobReport, attemptId: added(id), marker, name: added(name) },
     "remove-job": { name },
     "end-hand-back": { name, fence: count, note },
     "forget-claims": { count, freeFormCount: added(count) },
@@ -207,6 +210,7 @@ const commands = new Kinds<UnstampedCommand>(
       overdueAfterMs: maybe(atLeastOne),
       jobsMax: count,
       schedule: maybe(array(scheduledStart)),
+      marker,
     },
     "raise-fence": { fence: count },
   },

@@ -7,6 +7,7 @@ import type {
   JobRun,
   JobSchedule,
   RunDetails,
+  SupersededTimes,
 } from "../locks/jobs/job-records.ts";
 import { count, id, longText, name, note, outcomeFields, realm } from "./common.ts";
 import { added, array, flag, list, maybe, record } from "./shape.ts";
@@ -24,6 +25,8 @@ const schedule = record<JobSchedule>({
   timeZone: id,
   dueWallMs: count,
   doneWallMs: maybe(count),
+  superseded: added(array(record<SupersededTimes>({ count, wallMs: count }))),
+  inheritedWallMs: added(count),
 });
 
 export const jobFields = {

@@ -19,6 +19,7 @@ import { endClaim, isLost, isNamedHolderSession, ordinalOf, rememberEnded } from
 import { endDueIn, quotaAfterSweep } from "./expiry.ts";
 import { endServed, enqueue, maybeGrant } from "./grants.ts";
 import { reportAfterRelease } from "./jobs/attempt-ends.ts";
+import { recordStaleRun, staleRunsAmong } from "./jobs/stale-runs.ts";
 import { acknowledgeClaims } from "./limits/acks.ts";
 import { claimsQuota, countSessionClaims, tokenQuota } from "./limits/quotas.ts";
 import type { Outcome } from "./outcomes.ts";
@@ -188,7 +189,9 @@ function acquireNew(
   });
   const rejection = claimRejectionOf(claim);
   const wouldWait = rejection !== undefined && command.waitMs > 0;
-  const rival = wouldWait ? rivalOf(claim) : undefined;
+  const rivals = wouldWait ? rivalsOf(claim) : [];
+  const staleRuns = command.isScheduled === true ? staleRunsAmong(state, claim, rivals) : undefined;
+  const [rival] = staleRuns ?? rivals;
   if (
     wouldWait &&
     rival === undefined &&
@@ -200,36 +203,32 @@ function acquireNew(
     wouldWait && isNewest && state.version >= deadlocksVersion ? deadlockOf(state, claim, rival) : undefined;
   const waits = wouldWait && deadlock === undefined;
   if (waits) claim.waitDeadline = state.now + Math.min(command.waitMs, waitMsMax);
+  if (waits && staleRuns !== undefined) {
+    for (const run of staleRuns) recordStaleRun(state, run);
+    for (const run of staleRuns.slice(1)) endSuperseded(state, run, claim, touched);
+  }
   enqueue(state, claim, waits && isNewest && rival ? supersede(state, rival, claim, touched) : undefined);
   if (rejection === undefined) {
     if (maybeGrant(state, claim)) endServed(state, claim, touched);
   } else if (!waits)
     endClaim(state, claim, { reason: "refused", at: state.now, rejection: deadlock ?? rejection }, touched);
-  else if (!isNewest)
-    endClaim(
-      state,
-      claim,
-      { reason: "superseded", at: state.now, rejection: supersededRejection(rival) },
-      touched,
-    );
+  else if (!isNewest) endSuperseded(state, claim, rival, touched);
   return { kind: "claim", claim };
 }
 
 /**
- * Returns the waiting claim, if any, with the same resources and `latest` key as the given claim. Only the
- * newer of the two may keep waiting.
+ * Returns the waiting claims with the same resources and `latest` key as the given claim. Except for scheduled
+ * runs, only the newest may keep waiting.
  */
-function rivalOf({ resources, terms }: Claim): Claim | undefined {
+function rivalsOf({ resources, terms }: Claim): readonly Claim[] {
   const [first] = resources;
-  if (terms.latest === undefined || first === undefined) return undefined;
-  for (const older of first.resource.queue) {
-    const isSame =
+  if (terms.latest === undefined || first === undefined) return [];
+  return [...first.resource.queue].filter(
+    (older) =>
       older.terms.latest === terms.latest &&
       older.resources.length === resources.length &&
-      resources.every((claimed) => isSamePart(claimed, claimedPartOf(older, claimed.resource)));
-    if (isSame) return older;
-  }
-  return undefined;
+      resources.every((claimed) => isSamePart(claimed, claimedPartOf(older, claimed.resource))),
+  );
 }
 
 /**
@@ -264,13 +263,13 @@ function supersede(
 ): readonly (Claim | undefined)[] {
   const behind = newer.resources.map(({ resource }) => resource.queue.after(older));
   newer.queueOrder = queueOrderOf(older);
-  endClaim(
-    state,
-    older,
-    { reason: "superseded", at: state.now, rejection: supersededRejection(newer) },
-    touched,
-  );
+  endSuperseded(state, older, newer, touched);
   return behind;
+}
+
+function endSuperseded(state: MachineState, older: Claim, newer: Claim, touched: Touched): void {
+  const rejection = supersededRejection(newer);
+  endClaim(state, older, { reason: "superseded", at: state.now, rejection }, touched);
 }
 
 /** Returns true if `beside` is absent or identifies one of this session's holds. */

@@ -279,6 +279,11 @@ export interface AcquireCommand extends ClaimTerms {
   readonly isStandby?: boolean | undefined;
   /** The numbers of the session's claims that the client will not retry. Undefined before `acksVersion`. */
   readonly acks?: readonly number[] | undefined;
+  /**
+   * True for a scheduled run (`stale-runs.ts`). `latest` then identifies its schedule, and `latestNumber` is its
+   * scheduled time. Undefined before `staleRunsVersion`.
+   */
+  readonly isScheduled?: boolean | undefined;
 }
 
 /** Identifies a claim, and the session that must own it. */
@@ -324,6 +329,17 @@ export interface StartAttemptCommand extends OwnClaim {
   readonly jobsMax: number;
   /** Requires `key` and `overdueAfterMs`. */
   readonly schedule: ScheduledStart | undefined;
+  /** The attempt is due only if this is not done. Undefined with a schedule, and before `jobKeysVersion`. */
+  readonly marker?: JobMarker | undefined;
+}
+
+/** What the success of a run-once job records. */
+export interface JobMarker {
+  /** A key, or the digits of a number, which becomes the lock's note. */
+  readonly text: string;
+  readonly isKey: boolean;
+  /** As in `WriteNoteCommand`. */
+  readonly bytesMax: number | undefined;
 }
 
 /** One scheduled time, and the one after it. */
@@ -358,6 +374,10 @@ export interface ReportJobCommand extends OwnClaim {
   readonly report: JobReport;
   /** Undefined before `attemptsVersion`. */
   readonly attemptId?: string | undefined;
+  /** Records the job as done. Requires `attemptId` and a success. Undefined before `jobKeysVersion`. */
+  readonly marker?: JobMarker | undefined;
+  /** The lock on which to record `marker`. May be undefined if the claim has only one. */
+  readonly name?: string | undefined;
 }
 
 export interface RemoveJobCommand {
@@ -389,7 +409,7 @@ export interface WriteNoteCommand extends OwnClaim {
    * `replaces` are undefined before `onceVersion`.
    */
   readonly bytesMax?: number | undefined;
-  /** Whether to also record the note as the key of a completed `--once` job. */
+  /** Whether the text is the key of a completed `--once` job. Before `jobKeysVersion`, it also becomes the note. */
   readonly isKey?: boolean | undefined;
   /** Compare-and-set: write only if the current note equals this string. */
   readonly replaces?: string | undefined;

@@ -25,7 +25,7 @@ import { pruneTombstones } from "./limits/prune-tombstones.ts";
 import { deleteToken, setToken } from "./limits/tokens.ts";
 import { withResolvedNames } from "./names.ts";
 import { removeNotes, reserveNote, writeNote } from "./notes/lock-notes.ts";
-import { trimNoteNames } from "./notes/note-store.ts";
+import { separateKeysFromNotes, trimNoteNames } from "./notes/note-store.ts";
 import type { Outcome } from "./outcomes.ts";
 import type { ClaimChange, LiveResource, MachineState, Touched } from "./records.ts";
 import { endHandBack, revoke } from "./revoke.ts";
@@ -33,7 +33,7 @@ import { deleteSemaphore, setSemaphore } from "./semaphores/semaphores.ts";
 import { closeSession, keepAlive, killSession, migrateNamedHolders, openSession } from "./sessions.ts";
 import { settingErrorsOf } from "./settings.ts";
 import { migrateLostHolders } from "./tombstones.ts";
-import { allQueuesVersion, oneHolderVersion, trimmedNamesVersion } from "./versions.ts";
+import { allQueuesVersion, jobKeysVersion, oneHolderVersion, trimmedNamesVersion } from "./versions.ts";
 
 /**
  * The newest lock machine version. Any change to the effect of an entry must increment this version. The
@@ -215,6 +215,7 @@ function raiseVersion(state: MachineState, version: number, touched: Touched): O
   if (state.version < allQueuesVersion && version >= allQueuesVersion)
     for (const resource of resourcesWithWaiters(state)) touched.add(resource);
   if (state.version < trimmedNamesVersion && version >= trimmedNamesVersion) trimNoteNames(state);
+  if (state.version < jobKeysVersion && version >= jobKeysVersion) separateKeysFromNotes(state);
   // Two leaders may each have proposed a version, and the later entry may carry the lower one.
   state.version = Math.max(state.version, version);
   if (state.version >= oneHolderVersion) migrateNamedHolders(state);

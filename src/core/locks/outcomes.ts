@@ -3,6 +3,7 @@
  * exceptions. An outcome refers to the machine's mutable records, so read it synchronously, before the next
  * entry is applied.
  */
+import type { SkipReason } from "../../base/job-outcomes.ts";
 import type { Job, JobSchedule } from "./jobs/job-records.ts";
 import type { Claim, ClaimEndReason, LiveSemaphore, ResourceDenial, Session, Token } from "./records.ts";
 import type { SettingError, Settings } from "./settings.ts";
@@ -70,8 +71,9 @@ export type Outcome =
       readonly claim: Claim;
       /** The job's name, if monitoring was requested. */
       readonly name?: string;
-      /** False if the scheduled time is done. No attempt has started then. */
+      /** False if the job is done. No attempt has started then. */
       readonly isDue: boolean;
+      readonly skip?: SkipReason | undefined;
       /** Why the attempt does not count for the job. */
       readonly unmonitored: Outcome | undefined;
       /** The job's schedule before this start. */
@@ -80,6 +82,8 @@ export type Outcome =
   /** The job counts only attempts that pass a schedule. */
   | { readonly kind: "job-scheduled" }
   | { readonly kind: "attempts-full" }
+  /** A job with a number has found another kind of note. */
+  | { readonly kind: "not-a-number"; readonly name: string; readonly note: string }
   | { readonly kind: "time-zone-conflict"; readonly stored: string; readonly given: string }
   | { readonly kind: "job-reported"; readonly claim: Claim }
   | {

@@ -623,8 +623,8 @@ export interface LockNote {
    */
   readonly reserved?: number | undefined;
   /**
-   * True for a progress note, which a running job wrote after reserving space. Such a note is never recorded
-   * as a job key.
+   * True for a progress note, which a running job wrote after reserving space. Before `jobKeysVersion`, every
+   * other note counts as a job key. Undefined from that version on.
    */
   readonly isProgress?: boolean | undefined;
 }

@@ -115,3 +115,12 @@ export const raiseFenceVersion = 15;
 
 /** First version in which `forget-claims` can take claims with free-form IDs. */
 export const forgetFreeFormVersion = 15;
+
+/** First version that keeps a job's keys apart from the note, and checks and records them with the attempt. */
+export const jobKeysVersion = 15;
+
+/** First version in which work that is not declared as a job does not count for it. */
+export const declaredRunsVersion = 15;
+
+/** First version in which a scheduled run supersedes earlier ones, and a skipped run cannot change the schedule. */
+export const staleRunsVersion = 15;

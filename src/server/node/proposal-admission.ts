@@ -52,7 +52,8 @@ function recordKeyOf(state: ReadableState, proposal: Proposal): string | undefin
   if (claim?.state !== "held" || claim.session.id !== proposal.sessionId) return undefined;
   const attempt = attemptsOf(state, claim).find(({ id }) => id === proposal.attemptId);
   if (attempt !== undefined && isOpen(attempt)) return `${proposal.kind} ${claim.id} ${attempt.id}`;
-  if (proposal.kind === "report-job") return `report ${claim.id}`;
+  if (proposal.kind === "report-job")
+    return `${proposal.marker === undefined ? "report" : "done"} ${claim.id}`;
   if (!isReservedNote(state, claim, proposal)) return undefined;
   return `${proposal.isKey === true ? "key" : "number"} ${claim.id}`;
 }

@@ -140,8 +140,10 @@ export function exceedsQuorumBudget(
 
 /** A reservation creates the note, so the record that follows adds none. */
 function addsNote(state: ReadableState, proposal: Proposal): boolean {
-  const isScheduled = proposal.kind === "start-attempt" && proposal.schedule !== undefined;
-  if (!isScheduled && proposal.kind !== "write-note" && proposal.kind !== "reserve-note") return false;
+  const isOnce =
+    (proposal.kind === "start-attempt" && (proposal.schedule ?? proposal.marker) !== undefined) ||
+    (proposal.kind === "report-job" && proposal.marker !== undefined);
+  if (!isOnce && proposal.kind !== "write-note" && proposal.kind !== "reserve-note") return false;
   const requested = state.claims.get(proposal.claimId)?.requested;
   return requested?.every(({ name }) => !state.notes.has(noteNameOf(state, name))) === true;
 }

@@ -23,8 +23,6 @@ export interface ScheduleError {
 }
 
 const earlyMsMax = 60_000;
-/** A scheduler may take this long to start a run. */
-export const punctualMsMax = 60_000;
 
 const nicknames: ReadonlyMap<string, string> = new Map([
   ["@hourly", "0 * * * *"],
@@ -48,7 +46,7 @@ const valuesPerField = [60, 24, 31, 12, 7];
 /** Node.js accepts these, but each has several meanings, or is often meant to include daylight saving time. */
 const ambiguousZones = /^(ACT|ART|ECT|[ABCEIMNPS]ST)$/i;
 
-/** A clock change neither skips nor repeats a job whose minute and hour have no wildcard or step. */
+/** A clock change neither skips nor repeats a job whose minute and hour have no wildcard. */
 const dialect = { mode: "5-part", sloppyRanges: true, fixedTimeRule: "no-wildcard" } as const;
 
 export function parseSchedule(given: string, zone: string): Schedule | ScheduleError {
@@ -57,37 +55,24 @@ export function parseSchedule(given: string, zone: string): Schedule | ScheduleE
   const expression = normalize(given);
   const message = syntaxErrorOf(expression) ?? valueErrorOf(expression);
   if (message !== undefined) return { field: "expression", message };
+  if (ambiguousZones.test(zone.trim()))
+    return {
+      field: "timeZone",
+      message: `${zone.trim()} is ambiguous: use a full name, such as Europe/London or America/New_York`,
+    };
   const timeZone = canonicalZoneOf(zone.trim());
   if (timeZone === undefined)
     return {
       field: "timeZone",
       message: `must be an IANA time zone, such as Europe/Berlin or UTC, but is ${JSON.stringify(zone)}`,
     };
-  const cron = new Cron(expression, { ...dialect, timezone: timeZone });
+  const cron = new Cron(withSteppedRangesListed(expression), { ...dialect, timezone: timeZone });
   return { expression, timeZone, occurrenceAt: (startedWallMs) => occurrenceAt(cron, startedWallMs) };
 }
 
 /** Returns the key of a scheduled time, such as `2027-01-04T03:00:00Z`. */
 export function scheduleKeyOf(wallMs: number): string {
   return new Date(wallMs).toISOString().replace(".000", "");
-}
-
-export interface ScheduleWarning {
-  readonly code: string;
-  readonly message: string;
-}
-
-export function abbreviationWarningsOf(given: string, timeZone: string): readonly ScheduleWarning[] {
-  if (!ambiguousZones.test(given.trim())) return [];
-  const message = `the time zone ${given.trim()} is ambiguous, and was read as ${timeZone}. Use a full name, such as Europe/London.`;
-  return [{ code: "ambiguous-zone", message }];
-}
-
-/** Returns the zone's UTC offset at that time, such as `+0100`, or undefined if the zone is unknown. */
-export function utcOffsetOf(timeZone: string, wallMs: number): string | undefined {
-  if (canonicalZoneOf(timeZone) === undefined) return undefined;
-  const text = new Date(wallMs).toLocaleString("en", { timeZone, timeZoneName: "longOffset" });
-  return text.split("GMT")[1]?.replace(":", "") || "+0000";
 }
 
 /** Returns a time such as `2027-01-04 03:00`, which is the Swedish format. */
@@ -141,6 +126,17 @@ function valueErrorOf(expression: string): string | undefined {
   } catch (error) {
     return `is invalid: ${(error as Error).message.replace(/^CronPattern: /, "")}`;
   }
+}
+
+/** At a clock change, cron treats a stepped range such as `0-23/2` as fixed times, but Croner as a wildcard. */
+function withSteppedRangesListed(expression: string): string {
+  const { minute, hour } = new CronPattern(expression, undefined, dialect);
+  const listed = (field: string, index: number): string => {
+    const values = [minute, hour][index];
+    if (values === undefined || field.startsWith("*")) return field;
+    return values.flatMap((isSet, value) => (isSet ? [value] : [])).join(",");
+  };
+  return expression.split(" ").map(listed).join(" ");
 }
 
 function canonicalZoneOf(timeZone: string): string | undefined {

@@ -39,21 +39,22 @@ describe("leftover processes", () => {
 });
 
 describe("a job's record", () => {
-  it.each([
-    ["note", "--once monday"],
-    ["report", "--overdue-after 1h"],
-  ])("is retried as a %s for many TTLs while the hold is valid", async (kind, flags) => {
-    const run = await startRun(world, `run a --as ci --ttl 6s ${flags}`, {
-      workMs: 100,
-      faults: failing(kind, unavailable),
-    });
-    await world.advance(30_000);
-    const { length } = run.sent(kind);
+  it.each(["--once monday", "--overdue-after 1h"])(
+    "is retried with %s for many TTLs while the hold is valid",
+    async (flags) => {
+      const kind = "report";
+      const run = await startRun(world, `run a --as ci --ttl 6s ${flags}`, {
+        workMs: 100,
+        faults: failing(kind, unavailable),
+      });
+      await world.advance(30_000);
+      const { length } = run.sent(kind);
 
-    run.faults = undefined;
+      run.faults = undefined;
 
-    expect([await world.until(run.ended), run.sent(kind).length]).toEqual([0, length + 1]);
-  });
+      expect([await world.until(run.ended), run.sent(kind).length]).toEqual([0, length + 1]);
+    },
+  );
 
   it("counts as its attempt's success, even if the run dies before the release", async () => {
     const run = await startRun(world, "run a --schedule @daily --time-zone UTC --ttl 6s", {
@@ -66,10 +67,7 @@ describe("a job's record", () => {
     await world.advance(12_000);
 
     expect(await world.job("a")).toMatchObject({ lastOutcome: "succeeded" });
-    expect(run.sent("note")[0]?.body).toHaveProperty(
-      "attemptId",
-      run.sent("start-attempt")[0]?.body["attemptId"],
-    );
+    expect(run.records[0]?.body).toHaveProperty("attemptId", run.sent("start-attempt")[0]?.body["attemptId"]);
   });
 
   it("is written after an outage that outlasts the lease", async () => {
@@ -97,13 +95,13 @@ describe("a job's record", () => {
   });
 
   it("is not retried if it exceeds the cluster's size limit", async () => {
-    const body = { code: "invalid", detail: "/note must be at most 5 bytes" };
+    const body = { code: "invalid", detail: "/jobKey must be at most 5 bytes" };
 
     const run = await runToEnd(world, "run a --once monday", {
-      faults: failing("note", { status: 422, body }),
+      faults: failing("report", { status: 422, body }),
     });
 
-    expect([run.exitCode, run.sent("note").length]).toEqual([69, 1]);
+    expect([run.exitCode, run.records.length]).toEqual([69, 1]);
     expect(run.event("unnoted")?.["text"]).toContain(body.detail);
   });
 

@@ -46,7 +46,7 @@ describe("a run whose hold the cluster has ended", () => {
     },
   );
 
-  it.each(["acquire", "reserve-note"])(
+  it.each(["acquire", "start-attempt"])(
     "does not start its command after a late response to %s",
     async (kind) => {
       const run = new VirtualRun(world, "run a --once monday", {
@@ -363,7 +363,7 @@ describe("the watchdog", () => {
 
       run.machine.resume();
 
-      expect([await world.until(run.ended), run.sent("note")]).toEqual([exitCode, []]);
+      expect([await world.until(run.ended), run.records]).toEqual([exitCode, []]);
     },
   );
 
@@ -372,7 +372,7 @@ describe("the watchdog", () => {
 
     run.command.hasWatchdogExpired = () => true;
 
-    expect([await world.until(run.ended), run.sent("note")]).toEqual([90, []]);
+    expect([await world.until(run.ended), run.records]).toEqual([90, []]);
     expect(Object.keys(run.command.signaledAtMs)).toEqual(["SIGTERM", "SIGCONT"]);
     expect(deletesOf(run).every(({ atMs }) => atMs >= run.command.span.endMs)).toBe(true);
     expect(await world.lock("a")).toMatchObject({ state: "free" });

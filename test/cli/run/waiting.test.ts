@@ -91,7 +91,7 @@ describe("a waiting run", () => {
     },
   );
 
-  it.each(["POST sessions", "acquire", "reserve-note"])(
+  it.each(["POST sessions", "acquire", "start-attempt"])(
     "stops at once for a signal during %s",
     async (kind) => {
       const run = new VirtualRun(world, "run a --once monday", { faults: failing(kind, "no-response") });
@@ -178,7 +178,7 @@ describe("a run does not start its command", () => {
     const errors = [{ path: "/latestNumber", message: "is not a field of this request" }];
     const runs = [
       await runToEnd(world, "run a --once monday", {
-        faults: ({ kind }) => (kind.endsWith("note") ? unknownVerb : undefined),
+        faults: ({ kind }) => (/note|start-attempt/.test(kind) ? unknownVerb : undefined),
       }),
       await runToEnd(world, "run a --latest web --newer 7", {
         faults: failing("acquire", { status: 422, body: { code: "invalid", errors } }),

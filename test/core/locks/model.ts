@@ -85,7 +85,6 @@ interface ModelNote {
   keys: string[];
   /** The hold that has reserved the note. */
   reservedBy?: ModelClaim;
-  isProgress: boolean;
 }
 
 export interface ModelResource {
@@ -725,7 +724,7 @@ export class Model {
     if (typeof c === "string") return c;
     const part = name === undefined && c.parts.length === 1 ? c.parts[0] : partOf(c, name ?? "");
     if (c.state !== "held" || part?.mode !== "exclusive") return "not-writable";
-    const note = this.notes.get(part.name) ?? { text: "", fence: 0, keys: [], isProgress: false };
+    const note = this.notes.get(part.name) ?? { text: "", fence: 0, keys: [] };
     this.notes.set(part.name, note);
     return [c, note];
   }
@@ -734,20 +733,18 @@ export class Model {
     const found = this.#noted(session, claim, to.name);
     if (typeof found === "string") return found;
     const [c, note] = found;
-    const isReserved = note.reservedBy?.state === "held";
-    const forgetsKeys = to.text === "" && !isReserved && note.keys.length > 0;
-    if (to.text === note.text && !to.isKey && !forgetsKeys) {
+    if (to.isKey) {
+      if (!note.keys.includes(to.text)) note.keys.push(to.text);
+      return "noted";
+    }
+    if (to.text === note.text) {
       if (to.seen !== undefined && c.changedAt <= to.seen) c.changedAt = this.revision;
       return "noted";
     }
-    if (to.text !== note.text) {
-      if (to.replaces !== undefined && to.replaces !== note.text) return "note-changed";
-      if (to.seen !== undefined && c.changedAt > to.seen) return "note-conflict";
-    }
+    if (to.replaces !== undefined && to.replaces !== note.text) return "note-changed";
+    if (to.seen !== undefined && c.changedAt > to.seen) return "note-conflict";
     c.changedAt = this.revision;
-    Object.assign(note, { text: to.text, fence: c.fence, isProgress: isReserved && !to.isKey });
-    if (forgetsKeys) note.keys = [];
-    if (to.isKey && !note.keys.includes(to.text)) note.keys.push(to.text);
+    Object.assign(note, { text: to.text, fence: c.fence });
     return "noted";
   }
 
@@ -755,10 +752,7 @@ export class Model {
     const found = this.#noted(session, claim, to.name);
     if (typeof found === "string") return found;
     const [c, note] = found;
-    const isDoneByText = to.text === note.text && !(to.isKey && note.isProgress);
-    if (isDoneByText || (to.isKey && note.keys.includes(to.text))) return "note-reserved done";
-    if (to.isKey && note.text !== "" && !note.isProgress && !note.keys.includes(note.text))
-      note.keys.push(note.text);
+    if (to.isKey ? note.keys.includes(to.text) : to.text === note.text) return "note-reserved done";
     note.reservedBy = c;
     return "note-reserved due";
   }

@@ -3,11 +3,12 @@
  * operations.
  */
 import { describe, expect, it } from "vitest";
+import { newestVersion } from "../../../src/core/locks/machine.ts";
 import { TestMachine } from "./test-machine.ts";
 
-function held(): TestMachine {
+function held(version = newestVersion): TestMachine {
   const b = new TestMachine({ claims: 4, claimsPerSession: 4 });
-  b.raiseVersion();
+  b.do({ kind: "raise-version", version });
   b.open("s", { lockDelayMs: 0 });
   b.acquire("s", "c");
   return b;
@@ -119,8 +120,8 @@ describe("a run-once job", () => {
     ]);
   });
 
-  it("remembers a key that an older client wrote as a plain note", () => {
-    const b = held();
+  it("remembers a key that an older client wrote as a plain note, in version 14", () => {
+    const b = held(14);
     b.acquire("s", "old", { lock: "job" });
     b.note("s", "old", "monday");
     b.release("s", "old");
@@ -128,8 +129,8 @@ describe("a run-once job", () => {
     expect([job(b, "tuesday"), job(b, "monday")]).toEqual([true, false]);
   });
 
-  it("stays recorded if another job clears the note, but not if the note is cleared outside a job", () => {
-    const b = held();
+  it("stays recorded if another job clears the note, but in version 14 not if that happens outside a job", () => {
+    const b = held(14);
     job(b, "monday");
     job(b, "tuesday", (id) => b.note("s", id, "").kind !== "noted");
     expect(job(b, "monday")).toBe(false);

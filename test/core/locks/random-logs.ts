@@ -14,6 +14,7 @@ import {
   attemptsVersion,
   forgetClaimsVersion,
   forgetFreeFormVersion,
+  jobKeysVersion,
   jobsVersion,
   killGoneVersion,
   latestVersion,
@@ -27,6 +28,7 @@ import {
   severalVersion,
   sharesVersion,
   slotsVersion,
+  staleRunsVersion,
   stepLeasesVersion,
   tokensVersion,
 } from "../../../src/core/locks/versions.ts";
@@ -208,6 +210,13 @@ export class RandomLog {
   #attemptCommand(): Proposal {
     const { pick, chance, between } = this.#random;
     const ids = { ...this.#pickClaim(), attemptId: pick(["x", "y", "z"]) };
+    const hasMarker = this.#version >= jobKeysVersion && chance(0.4);
+    const isKey = hasMarker && chance(0.5);
+    const marker = hasMarker
+      ? { text: isKey ? pick(["k", "x"]) : `${between(1, 3)}`, isKey, bytesMax: pick([undefined, 600]) }
+      : undefined;
+    if (hasMarker && chance(0.5))
+      return { kind: "report-job", ...ids, report: { outcome: "succeeded" }, marker };
     if (chance(0.3))
       return {
         kind: "report-job",
@@ -235,7 +244,12 @@ export class RandomLog {
       leaseRef: chance(0.6) ? this.machine.state.sessions.get(this.#session())?.ref : undefined,
       ...(chance(0.3)
         ? { key: `${wallMs}`, overdueAfterMs: 1_000, schedule }
-        : { key: pick([undefined, "k"]), overdueAfterMs: pick([undefined, 9_000]), schedule: undefined }),
+        : {
+            key: pick([undefined, "k"]),
+            overdueAfterMs: pick([undefined, 9_000]),
+            schedule: undefined,
+            marker,
+          }),
     };
   }
 
@@ -318,6 +332,8 @@ export class RandomLog {
       metadata: [],
       cancelOnDisconnect: true,
       ...(version >= jobsVersion && chance(0.3) && { isStandby: true }),
+      ...(version >= staleRunsVersion &&
+        chance(0.15) && { latest: "schedule", latestNumber: between(1, 4), isScheduled: true }),
       ...(version >= acksVersion &&
         chance(0.5) && { acks: [1, 2, 3, 4].map(() => between(1, this.#claims.length)) }),
     };

@@ -89,7 +89,7 @@ it("an access token with 10,000 unacknowledged losses can use no new name until 
   expect(open(10_000, realm).kind).toBe("session");
 });
 
-it("a grant that the leader took back unseen is no loss for a named holder", () => {
+it("a grant that the leader released unseen is no loss for a named holder", () => {
   const machine = new TestMachine();
   machine.raiseVersion();
   machine.open(holder);

@@ -24,7 +24,7 @@ it(`jobs keep their records and their clients through an upgrade from ${release}
   const backup = (build: string, command: string) =>
     cli(build, "run", "old/backup", "--overdue-after", "26h", "--once", "monday", "-c", command);
   const scheduled = (name = "new/backup", ...command: string[]) =>
-    cli(program, "run", name, "--schedule", "@daily", "--", ...command, "echo", "ran");
+    cli(program, "run", name, "--schedule", "@daily", "--time-zone", "UTC", "--", ...command, "echo", "ran");
   const step = ["run", "old/deploy", "--as", "pipeline", "--ttl", "1h"];
   await eventually(
     async () => (await backup(old, "exit 3")).stderr === "",

@@ -27,6 +27,18 @@ describe("a schedule", () => {
     expect(scheduleKeyOf(scheduleOf(expression).occurrenceAt(at(time)).wallMs)).toBe(`${key}:00Z`);
   });
 
+  // In Berlin, 02:23 is skipped on March 28, and repeated on October 31.
+  it.each([
+    ["23 0-23/2 * * *", "03-28T01:00", "03-28T01:00"],
+    ["23 0-23/2 * * *", "10-31T01:23", "10-31T00:23"],
+    ["23 */2 * * *", "03-28T01:00", "03-27T23:23"],
+    ["23 */2 * * *", "10-31T01:23", "10-31T01:23"],
+  ])("%j, started at a clock change on %s, runs for %s", (expression, time, key) => {
+    const { wallMs } = scheduleOf(expression, "Europe/Berlin").occurrenceAt(Date.parse(`2027-${time}Z`));
+
+    expect(scheduleKeyOf(wallMs)).toBe(`2027-${key}:00Z`);
+  });
+
   it.each([
     ["", "five fields"],
     ["0 0 3 * * *", "but has 6"],
@@ -74,11 +86,12 @@ describe("a scheduled job", () => {
     expect([keys, job.stateAt(0)]).toEqual([["2027-01-02T00:00:00Z", undefined], undefined]);
   });
 
-  it("takes its deadline from a changed schedule, even if that run is skipped", () => {
+  it("takes its deadline from a changed schedule, but not from a run that is not due", () => {
     const job = new ScheduledJob();
     job.run(hourly, at("02T10:00"));
 
-    expect(job.run(daily, at("02T10:30"))).toBeUndefined();
+    expect([job.run(daily, at("02T10:30")), job.stateAt(at("02T11:21"))]).toEqual([undefined, "overdue"]);
+    job.run(daily, at("02T10:30"), { isRerun: true });
 
     expect([at("03T00:20"), at("03T00:21")].map((ms) => job.stateAt(ms))).toEqual(["ok", "overdue"]);
   });

@@ -44,7 +44,10 @@ const extents: Readonly<
 export function testEveryStep(scenario: StepScenario, { isOnce = false } = {}): void {
   it.each(Object.entries(faultKinds))("stays safe if any request %s", async (_, fault) => {
     const steps: string[] = [];
-    const healthy = await check(scenario, ({ kind }) => void steps.push(kind));
+    // Lists are scanned in slices of real time, so the number of renewals during the final checks varies.
+    let isChecking = false;
+    const record: Faults = ({ kind }) => void (isChecking || steps.push(kind));
+    const healthy = await check(scenario, record, () => (isChecking = true));
     expect(healthy.spans.length).toBeGreaterThan(0);
     expect(healthy.spans.filter(({ isFinished }) => !isFinished)).toEqual([]);
     if (isOnce) expect(healthy.spans).toHaveLength(1);
@@ -78,13 +81,14 @@ export function testEveryStep(scenario: StepScenario, { isOnce = false } = {}): 
   });
 }
 
-async function check(scenario: StepScenario, faults: Faults): Promise<World> {
+async function check(scenario: StepScenario, faults: Faults, beforeChecks?: () => unknown): Promise<World> {
   const world = await createWorld({ settings: { defaultTtlMs: ttlMs, lockDelayMs } });
   let hasEnded = false;
   const ended = scenario(world, faults).finally(() => (hasEnded = true));
   ended.catch(() => undefined);
   await world.waitFor(() => hasEnded, 1_000);
   await ended;
+  beforeChecks?.();
 
   for (const [i, span] of world.spans.entries()) {
     const overlapping = world.spans

@@ -23,8 +23,10 @@ export interface VirtualRunOptions {
   readonly faults?: Faults | undefined;
   readonly environment?: Launch["environment"];
   readonly isOnTerminal?: boolean;
-  /** The output of `date +%z`. */
-  readonly utcOffset?: string;
+  /** How far the host's wall clock is ahead. */
+  readonly wallAheadMs?: number;
+  /** The operating system's rules for the schedule's zone. Default: it has none. */
+  readonly systemZoneRules?: Awaited<ReturnType<RunHost["readZoneRules"]>>;
 }
 
 type RunEvent = Readonly<Record<string, unknown>>;
@@ -65,6 +67,7 @@ export class VirtualRun extends VirtualProcess {
     super(world, options.faults);
     const { isOnTerminal = false } = options;
     const startMs = world.nowMs;
+    this.machine.wallAheadMs = options.wallAheadMs ?? 0;
     const process = Object.assign(this.#signals, {
       pid: 100,
       getActiveResourcesInfo: () => [],
@@ -78,7 +81,7 @@ export class VirtualRun extends VirtualProcess {
       ...this.host,
       process: process as never,
       isOnTerminal: () => isOnTerminal,
-      readUtcOffset: async () => options.utcOffset,
+      readZoneRules: async () => options.systemZoneRules,
       startChild: async (launch) => {
         const command = new VirtualCommand(world, this, launch, options);
         this.commands.push(command);

@@ -144,6 +144,11 @@ export class VirtualProcess {
     return this.requests.filter((request) => request.kind === kind);
   }
 
+  /** The reports that record a job as done. */
+  get records(): readonly SentRequest[] {
+    return this.sent("report").filter(({ body }) => body["once"] === true);
+  }
+
   /** Closes the connections. No timer or response reaches the process afterward. */
   exit(): void {
     this.#hasExited = true;

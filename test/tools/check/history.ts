@@ -308,11 +308,6 @@ export interface JobCall {
   /** A string for `--once`, a number for `--newer`. */
   readonly key: string | number;
   readonly calledAt: number;
-  /**
-   * True if the call fell back to the rules from before version 9. The fallback happens when the cluster's
-   * version is too old for one of the call's requests.
-   */
-  readonly isLegacy: boolean;
   /** When the job started, and when it returned without an error. */
   readonly workAt?: number;
   readonly succeededAt?: number;

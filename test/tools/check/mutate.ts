@@ -549,7 +549,7 @@ function rerunJob(history: History, random: () => number): History | undefined {
   const hold = pick(heldAcquires(history), random);
   if (hold === undefined) return undefined;
   const { client, sentAt: at, requested } = hold;
-  const call = { client, name: requested.name, key: "today", calledAt: at, isLegacy: false };
+  const call = { client, name: requested.name, key: "today", calledAt: at };
   const first = {
     ...call,
     workAt: at + 1,

@@ -14,7 +14,7 @@ function rulesOf(...jobs: readonly JobCall[]): readonly string[] {
 
 /** Builds a call that lasts from `at` to `at + 9`. */
 function call(at: number, key: Key, rest: Partial<JobCall>): JobCall {
-  return { client: "c", name: "job", key, calledAt: at, isLegacy: false, ...rest };
+  return { client: "c", name: "job", key, calledAt: at, ...rest };
 }
 const unconfirmed = (at: number, key: Key): JobCall => call(at, key, { workAt: at + 1, succeededAt: at + 8 });
 const recorded = (at: number, key: Key): JobCall => ({
@@ -25,7 +25,6 @@ const failed = (at: number, key: Key): JobCall =>
   call(at, key, { workAt: at + 1, end: { kind: "failed", at: at + 9 } });
 const skipped = (at: number, key: Key, note = String(key)): JobCall =>
   call(at, key, { end: { kind: "skipped", at: at + 9, note } });
-const legacy = (job: JobCall): JobCall => ({ ...job, isLegacy: true });
 
 describe("the run-once job checker", () => {
   it("reports a rerun of a recorded key, even after another key or in overlapping runs", () => {
@@ -48,18 +47,5 @@ describe("the run-once job checker", () => {
   it("reports a call that was skipped although its job never succeeded", () => {
     expect(rulesOf(failed(0, "a"), skipped(10, "a"))).toEqual([skipRule]);
     expect(rulesOf(recorded(0, 41), skipped(10, 42, "41"))).toEqual([skipRule]);
-  });
-
-  it("expects a cluster below version 9 to remember only the last key", () => {
-    expect(rulesOf(...[recorded(0, "a"), recorded(10, "b"), recorded(20, "a")].map(legacy))).toEqual([]);
-    expect(rulesOf(...[recorded(0, "b"), recorded(10, "a"), failed(20, "a")].map(legacy))).toEqual([
-      rerunRule,
-    ]);
-    expect(rulesOf(legacy(recorded(0, "a")), recorded(10, "b"), failed(20, "a"))).toEqual([rerunRule]);
-  });
-
-  it("below cluster version 9, allows the recorded number to decrease only after an unconfirmed write", () => {
-    expect(rulesOf(legacy(unconfirmed(0, 40)), recorded(10, 42), recorded(20, 41))).toEqual([]);
-    expect(rulesOf(...[recorded(0, 42), recorded(10, 43), failed(20, 41)].map(legacy))).toEqual([numberRule]);
   });
 });

@@ -22,8 +22,7 @@ interface Proof {
 export const checkOnce: Checker = ({ jobs = [] }) =>
   [...groupBy(jobs, ({ name }) => name).values()].flatMap((calls) => {
     const proofs = calls.flatMap(proofOf);
-    const legacyCalls = calls.filter(({ isLegacy }) => isLegacy);
-    return calls.flatMap((call) => [...checkOrder(call, proofs, legacyCalls), ...checkSkip(call, calls)]);
+    return calls.flatMap((call) => [...checkOrder(call, proofs), ...checkSkip(call, calls)]);
   });
 
 function proofOf(call: JobCall): readonly Proof[] {
@@ -40,17 +39,8 @@ function skippedFor(key: JobCall["key"], note: string): JobCall["key"] {
   return typeof key === "string" ? key : Number(note);
 }
 
-function checkOrder(
-  call: JobCall,
-  proofs: readonly Proof[],
-  legacyCalls: readonly JobCall[],
-): readonly Finding[] {
-  const broken = proofs.find(
-    (proof) =>
-      proof.call !== call &&
-      contradicts(call, proof) &&
-      !legacyCalls.some((other) => mayHaveErased(other, proof, call)),
-  );
+function checkOrder(call: JobCall, proofs: readonly Proof[]): readonly Finding[] {
+  const broken = proofs.find((proof) => proof.call !== call && contradicts(call, proof));
   if (broken === undefined) return [];
   const did = call.end?.kind === "skipped" ? `found ${call.end.note}` : `ran at ${call.workAt}`;
   const detail = `${describe(call)} ${did}, but ${describe(broken.call)} had ${broken.value} as recorded from ${broken.at}`;
@@ -65,20 +55,6 @@ function contradicts({ key, calledAt, workAt, end }: JobCall, { value, at }: Pro
 
 function covers(recorded: JobCall["key"], key: JobCall["key"]): boolean {
   return typeof key === "string" ? recorded === key : Number(recorded) >= key;
-}
-
-/**
- * Below version 9, a write can erase a recorded value in two ways. First, a lock remembers only its last key,
- * so recording a new key erases the previous key. Second, a write cannot specify which note it replaces. A
- * write without a response may therefore erase a key or a number at any later time.
- */
-function mayHaveErased(legacy: JobCall, proof: Proof, later: JobCall): boolean {
-  const { key, calledAt, end } = legacy;
-  if (legacy === later || calledAt > (later.workAt ?? later.end?.at ?? Infinity)) return false;
-  if (end === undefined) return true;
-  return (
-    end.kind === "recorded" && typeof key === "string" && key !== proof.value && end.at > proof.call.calledAt
-  );
 }
 
 function checkSkip(call: JobCall, calls: readonly JobCall[]): readonly Finding[] {

@@ -117,7 +117,7 @@ export class HistoryWriter {
   }
 
   jobCalled(fields: Pick<JobCall, "client" | "name" | "key">): JobLog {
-    const call: JobCall = { ...fields, calledAt: this.#now(), isLegacy: false };
+    const call: JobCall = { ...fields, calledAt: this.#now() };
     this.#jobs.push(call);
     return (progress) => void Object.assign(call, progress);
   }

@@ -80,7 +80,9 @@ class UnequalCluster extends Scene {
       /** Starts the job of 03:00 now. */
       startNightly: (claimId: string, timeZone: string) => {
         send("claims", { lock: "nightly", claimId });
-        const schedule = { expression: "0 3 * * *", timeZone, startedAtMs: Date.now() };
+        // The members share one process, and with it the cache of scheduled times.
+        const startedAtMs = Date.now() + (this.leader === this.member(1) ? 1_000 : 0);
+        const schedule = { expression: "0 3 * * *", timeZone, startedAtMs };
         const { body } = this.send(token, `claims/${claimId}:start-attempt`, {
           sessionId,
           attemptId: claimId,
@@ -249,14 +251,14 @@ describe("with one member's zone rules an hour behind", () => {
     return { cluster, ...cluster.caller("cron") };
   }
 
-  it("a job finishes under that member, which then skips a spare host's run with a warning", () => {
+  it("a job finishes under that member, which then rejects a spare host that sends no UTC offset", () => {
     const { cluster, startNightly, finishJob } = start(0);
     expect(startNightly("a", zone)).toMatchObject({ due: true, jobKey: key, warnings: [] });
 
     cluster.transferTo(1);
 
     expect(finishJob("a", key)).toEqual([200, 200]);
-    expect(startNightly("b", zone)).toMatchObject({ due: false, warnings: [{ code: "late-start" }] });
+    expect(startNightly("b", zone)).toMatchObject({ code: "superseded" });
   });
 
   it("a job that starts under that member warns, and is due again under the next leader", () => {

@@ -128,6 +128,7 @@ export class PendingClaim {
       // session, so the claim would otherwise stay queued after this process is killed.
       ...(this.#session.kind === "named" && { onDisconnect: "cancel" }),
       ...(this.#request.isStandby === true && { standby: true }),
+      ...(this.#request.schedule && { schedule: this.#request.schedule }),
       ...this.#session.takeAcks(),
       ...(since !== undefined && { latestSince: since }),
     };

@@ -3,7 +3,9 @@
  * one, reports its outcome and releases the hold. Each call is registered in `registry.ts`, so that a shutdown
  * can wait for it.
  */
+
 import { lockNameErrorOf } from "../../../api/names.ts";
+import type { ScheduleBody } from "../../../api/schemas.ts";
 import { acquire } from "../acquire/acquire.ts";
 import { createCallReporter, outcomeWithoutGrant } from "../acquire/call-events.ts";
 import { alreadyHeld } from "../acquire/denials.ts";
@@ -43,6 +45,8 @@ type AnyOptions = LockOptions & PermitOptions;
 export interface CallTraits {
   /** Its wait is no sign of contention, like a campaign's. */
   readonly isStandby?: boolean;
+  /** It supersedes the waiting runs for its schedule's earlier times. */
+  readonly schedule?: ScheduleBody | undefined;
   /** Its hold is a leader's term, so the calls inside it do not count as nested in a hold. */
   readonly isTerm?: boolean;
   /** It never joins the owner of an enclosing callback. */
@@ -107,6 +111,7 @@ export class CallRunner {
         metadata,
         scope,
         isStandby: plan.isStandby === true,
+        schedule: plan.schedule,
         isNested: call.enclosing.some(({ isTerm }) => !isTerm),
         owner,
         signal,

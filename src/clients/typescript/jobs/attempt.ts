@@ -3,8 +3,9 @@
  * to that start. On a cluster before 0.6.0, an attempt has no ID.
  */
 import { jobErrorBytesMax } from "../../../api/names.ts";
-import type { StartAttemptBody } from "../../../api/schemas.ts";
+import type { ScheduleBody } from "../../../api/schemas.ts";
 import type { AttemptStartView } from "../../../api/types.ts";
+import { present } from "../../../base/assert.ts";
 import { isUnsuccessful } from "../../../base/job-outcomes.ts";
 import { isUnsupported } from "../protocol/notes.ts";
 import type { OutcomeReport } from "../protocol/outcome-reports.ts";
@@ -12,23 +13,25 @@ import { defaultTimeoutMs } from "../routing/requests.ts";
 import type { SendRequest } from "../routing/try.ts";
 import type { ClientSession } from "../session/session.ts";
 import { randomHex } from "../transport/host.ts";
-import { type ApiResponse, viewOf } from "../values/responses.ts";
-import type { OnceMarker } from "./once-keys.ts";
+import { type ApiResponse, problemOf, unknownFieldOf, viewOf } from "../values/responses.ts";
 
 /** How often a monitored step shows that it is alive. */
 const stepRenewalMs = 1_000;
 
 export interface AttemptPlan {
   readonly lock: string | undefined;
+  /** The cluster decides whether `jobKey`, `jobNumber` or the scheduled time is due. */
+  readonly once?: true | undefined;
   readonly jobKey?: string | undefined;
+  readonly jobNumber?: number | undefined;
   readonly overdueAfterMs?: number | undefined;
-  readonly schedule?: StartAttemptBody["schedule"];
+  readonly schedule?: ScheduleBody | undefined;
 }
 
 export type AttemptStart =
   | ({ readonly kind: "started" } & Omit<AttemptStartView, "claimId">)
   /** The cluster's nodes must run at least this release. */
-  | { readonly kind: "unsupported"; readonly release: string }
+  | { readonly kind: "unsupported"; readonly release: "0.5.0" | "0.6.0" | "0.9.0" }
   | { readonly kind: "rejected"; readonly response: ApiResponse };
 
 /** Limits how long monitoring can delay a job. */
@@ -42,6 +45,8 @@ export class JobAttempt {
   readonly #isStep: boolean;
   #id: string | undefined;
   #isConfirmed = false;
+  /** The fields with which a report records the job as done. */
+  #marker: Pick<AttemptPlan, "lock" | "once" | "jobKey" | "jobNumber"> | undefined;
   #lease: ClientSession | undefined;
   #cancelRenewal: (() => void) | undefined;
 
@@ -56,15 +61,21 @@ export class JobAttempt {
     return this.#id !== undefined;
   }
 
-  /** Rejects if `send` does. The caller must call `close` in any case. */
+  /** The ID, once the cluster has confirmed the start. */
+  get confirmedId(): string | undefined {
+    return this.#isConfirmed ? this.#id : undefined;
+  }
+
+  /** Rejects if `send` does. May be repeated. The caller must call `close` in any case. */
   async start(send: SendRequest, plan: AttemptPlan, signal?: AbortSignal): Promise<AttemptStart> {
-    const { overdueAfterMs, schedule } = plan;
+    const { lock, once, jobKey, jobNumber, overdueAfterMs, schedule } = plan;
     const [sessionId, claimId, step] = [this.#session.id, this.#claimId, this.#isStep];
-    this.#id = randomHex(this.#session.clock.host, 8);
+    this.#id ??= randomHex(this.#session.clock.host, 8);
     // Without a lease, a killed step is noticed only when the hold ends.
-    if (step && (overdueAfterMs ?? schedule) !== undefined)
+    if (step && (overdueAfterMs ?? schedule) !== undefined && this.#lease === undefined) {
       this.#lease = await this.#session.openSibling(signal).catch(() => undefined);
-    this.#scheduleRenewal();
+      this.#scheduleRenewal();
+    }
     const body = { ...plan, attemptId: this.#id, step, leaseRef: this.#lease?.ref };
     const response = await send({
       method: "POST",
@@ -74,7 +85,12 @@ export class JobAttempt {
     });
     const view = viewOf<AttemptStartView>(response);
     this.#isConfirmed = view !== undefined;
-    if (view !== undefined) return { kind: "started", ...view };
+    if (view !== undefined) {
+      this.#marker = once && { lock, once, jobKey: view.jobKey ?? jobKey, jobNumber };
+      return { kind: "started", ...view };
+    }
+    const isUnknown = unknownFieldOf(problemOf(response)) !== undefined;
+    if (once && (isUnknown || isUnsupported(response))) return { kind: "unsupported", release: "0.9.0" };
     if (!isUnsupported(response)) return { kind: "rejected", response };
     this.#id = undefined;
     await this.close();
@@ -91,9 +107,15 @@ export class JobAttempt {
       : { kind: "rejected", response: older };
   }
 
-  /** Makes the record of the job's key count as this attempt's success. */
-  ownMarker(marker: OnceMarker): OnceMarker {
-    return this.#isConfirmed ? { ...marker, attemptId: this.#id } : marker;
+  /** Reports the success of a job that was due, which records it as done. Idempotent. */
+  record(send: SendRequest, exitCode?: number): Promise<ApiResponse> {
+    const marker = present(this.#marker, "start of a run-once job");
+    return send({
+      method: "POST",
+      path: `/v1/claims/${this.#claimId}:report`,
+      sessionId: this.#session.id,
+      body: { outcome: "succeeded", attemptId: this.#id, exitCode, ...marker },
+    });
   }
 
   /** Adds the ID, and the reason for a failure if the cluster can store it. */

@@ -1,4 +1,4 @@
-/** The entry point for the CLI: attempts, and the keys of run-once jobs. */
+/** The entry point for the CLI: attempts, and how they are reported. */
 export { type AttemptPlan, type AttemptStart, JobAttempt, startJobTimeoutMs } from "./attempt.ts";
-export { checkOnce, type OnceMarker, recordOnce } from "./once-keys.ts";
 export { type EnclosingClaims, type JobPolicy, jobPolicyOf } from "./policy.ts";
+export { type ZoneRules, zoneRulesOf } from "./zone-rules.ts";

@@ -1,39 +1,51 @@
 /**
- * One run of a library job under its hold: starts the attempt, checks and records the job's key, and reports the
- * outcome. A success is always recorded before the release, or the next holder would repeat the job.
+ * One run of a library job under its hold: starts the attempt, works if the job is due, and reports the outcome.
+ * A success is always recorded before the release, or the next holder would repeat the job.
  */
 import type { AttemptStartView } from "../../../api/types.ts";
-import { assert } from "../../../base/assert.ts";
 import { errorMessageOf } from "../../../base/error-message.ts";
+import { unsupportedPauseMs, unsupportedRetryMs } from "../acquire/acquire.ts";
 import type { Hold } from "../acquire/hold.ts";
+import type { LockOptions, Work, WorkOptions } from "../acquire/options.ts";
 import { sendReport, type WorkFailure } from "../acquire/outcome.ts";
 import type { HeldWork } from "../calls/held-work.ts";
 import type { Claims } from "../protocol/claims.ts";
 import type { SendRequest } from "../routing/try.ts";
 import { retryUntilFinal } from "../session/finishing.ts";
-import { untilAborted } from "../transport/abort.ts";
-import { LockLostError, RefusedError } from "../values/errors.ts";
+import { sleep, untilAborted } from "../transport/abort.ts";
+import { LockLostError, NotAcquiredError, NotRecordedError, RefusedError } from "../values/errors.ts";
+import { type ApiResponse, problemOf } from "../values/responses.ts";
 import { warnOnce } from "../values/warn-once.ts";
 import { type AttemptPlan, JobAttempt, startJobTimeoutMs } from "./attempt.ts";
-import { checkOnce, type OnceCheck, type OnceMarker, recordOnce } from "./once-keys.ts";
 import { type JobEnd, jobDeliveryOf, jobOutcomeOf } from "./outcome.ts";
+
+export type OnceResult<T> =
+  | { readonly ran: true; readonly result: T }
+  /** `note` is the lock's note. With `newer`, that is the highest number of any successful job. */
+  | { readonly ran: false; readonly note: string };
+
+export type StartPlan = Omit<AttemptPlan, "lock">;
+type Started = Omit<AttemptStartView, "claimId">;
 
 export class JobRun {
   readonly hold: Hold;
   /** True while the job has not been granted its guard lock, so that there is no attempt to report. */
   lacksGuard = false;
   readonly #lock: string;
-  readonly #keepsError: boolean;
+  readonly #options: WorkOptions & Pick<LockOptions, "signal">;
+  readonly #attempt: JobAttempt;
   #isMonitored = false;
-  /** The cluster has not accepted the schedule, so no work has run. */
+  /** The cluster has not said whether the job is due, so no work has run. */
   #hasStartFailed = false;
-  #attempt: JobAttempt | undefined;
+  /** The work has returned normally, but its caller had canceled it. */
+  #isCanceled = false;
   #once: JobEnd["once"];
 
-  constructor(hold: Hold, keepsError: boolean) {
+  constructor(hold: Hold, options: WorkOptions & Pick<LockOptions, "signal">) {
     this.hold = hold;
     this.#lock = hold.names[0] ?? "";
-    this.#keepsError = keepsError;
+    this.#options = options;
+    this.#attempt = new JobAttempt(hold.session, hold.claimId, hold.policy.releasedBy !== "caller");
   }
 
   /** Makes `run` the work of the hold's call. */
@@ -45,60 +57,74 @@ export class JobRun {
     };
   }
 
-  /**
-   * Announces monitored work, or a step under a hold that continues. Rejects with LockLostError. Any other failure
-   * is only a warning, unless there is a schedule, which needs the response.
-   */
-  async start(plan: Omit<AttemptPlan, "lock">): Promise<Omit<AttemptStartView, "claimId"> | undefined> {
-    assert(this.#attempt === undefined, "a job starts one attempt per hold");
+  /** Runs monitored work. If the cluster does not confirm its start, it runs unmonitored, with a warning. */
+  async monitor<T>(overdueAfterMs: number, work: Work<T>): Promise<T> {
+    await this.#start({ overdueAfterMs }).catch((error: unknown) => {
+      if (error instanceof LockLostError) throw error;
+      warnOnce(`the job ${this.hold.name} runs without monitoring: ${errorMessageOf(error)}`);
+    });
+    return this.#call(work);
+  }
+
+  /** Runs the work if the cluster says that it is due, and records its success. */
+  async runIfDue<T>(plan: StartPlan, work: Work<T>): Promise<OnceResult<T>> {
     const { hold } = this;
-    const isStep = hold.policy.releasedBy !== "caller";
+    hold.jobKey = plan.jobKey ?? plan.jobNumber?.toString();
+    const start = await this.#start({ ...plan, once: true }).catch((error: unknown) => {
+      this.#hasStartFailed = true;
+      this.#once = { isSkipped: error instanceof NotAcquiredError };
+      throw error;
+    });
+    hold.jobKey ??= start.jobKey;
+    this.#once = { isSkipped: !start.due };
+    hold.updateNote(this.#lock, start.note ?? "");
+    if (!start.due) return { ran: false, note: hold.note };
+    const result = await this.#call(work);
+    hold.assertHeld();
+    if (this.#isCanceled) throw new NotRecordedError(hold.name, canceledError(this.#options.signal));
+    await this.#record().catch((error: Error) => {
+      throw new NotRecordedError(hold.name, error);
+    });
+    return { ran: true, result };
+  }
+
+  async #start(plan: StartPlan): Promise<Started> {
+    const { hold } = this;
+    const { claims, clock } = hold.session;
     this.#isMonitored = (plan.overdueAfterMs ?? plan.schedule) !== undefined;
-    if (!this.#isMonitored && !isStep) return undefined;
-    this.#attempt = new JobAttempt(hold.session, hold.claimId, isStep);
-    try {
-      const start = await this.#attempt.start(startSenderOf(hold.session.claims), {
-        ...plan,
-        lock: this.#lock,
-      });
-      if (start.kind === "rejected") throw await hold.failureIn(start.response);
-      if (start.kind === "unsupported") throw unsupportedError(start.release, plan.schedule !== undefined);
-      for (const { code, message } of start.warnings) warnOnce(message, `${code} ${hold.name}`);
-      if (start.jobKey !== undefined) this.#setKey(start.jobKey, start.due);
-      return start;
-    } catch (error) {
-      this.#hasStartFailed = plan.schedule !== undefined;
-      if (error instanceof LockLostError || this.#hasStartFailed) throw error;
-      if (this.#isMonitored)
-        warnOnce(`the job ${hold.name} runs without monitoring: ${errorMessageOf(error)}`);
-      return undefined;
+    const send = startSenderOf(claims, plan.once === true);
+    const untilMs = clock.now() + unsupportedRetryMs;
+    for (;;) {
+      const start = await this.#attempt.start(send, { ...plan, lock: this.#lock });
+      if (start.kind === "rejected") throw await startFailureOf(hold, start.response);
+      if (start.kind === "started") {
+        for (const { code, message } of start.warnings) warnOnce(message, `${code} ${hold.name}`);
+        return start;
+      }
+      // A new cluster raises its version moments after it has started.
+      if (plan.once !== true || clock.now() >= untilMs) throw unsupportedError(start.release);
+      await sleep(unsupportedPauseMs, undefined, clock.host);
     }
   }
 
-  /** Checks the lock's note to see whether the job is done. Rejects with the same errors as `Lock.write`. */
-  async check(marker: OnceMarker): Promise<Exclude<OnceCheck, { kind: "rejected" }>> {
-    const { hold } = this;
-    const check = await checkOnce(hold.session.claims.send, hold.noteHold(this.#lock), marker);
-    if (check.kind === "rejected") throw await hold.failureIn(check.response);
-    if (check.kind !== "not-a-number") this.#setKey(marker.note, check.kind === "due");
-    return check;
+  async #call<T>(work: Work<T>): Promise<T> {
+    // The lease may have expired during the start.
+    this.hold.assertHeld();
+    const { signal } = this.#options;
+    signal?.throwIfAborted();
+    const result = await work(this.hold);
+    this.#isCanceled = signal?.aborted === true;
+    return result;
   }
 
-  #setKey(key: string, isDue: boolean): void {
-    this.hold.jobKey = key;
-    this.#once = { isSkipped: !isDue };
-  }
-
-  /** Records the success. Retries for as long as the hold is valid, and again before a late release. */
-  record(given: OnceMarker): Promise<void> {
-    assert(this.#once?.isSkipped !== true, "only a job that was due is recorded");
+  /** Retries for as long as the hold is valid, and again before a late release. */
+  #record(): Promise<void> {
     const { hold } = this;
     const { claims, clock } = hold.session;
-    const marker = this.#attempt?.ownMarker(given) ?? given;
-    hold.beforeLateRelease = () => this.#maybeRecordLate(marker);
-    const recorded = hold.writeInOrder(this.#lock, async (noteHold) => {
+    hold.beforeLateRelease = () => this.#maybeRecordLate();
+    const recorded = hold.writeInOrder(this.#lock, async () => {
       const last = await retryUntilFinal(clock.host, {
-        send: () => recordOnce(claims.send, noteHold, marker),
+        send: () => this.#attempt.record(claims.send),
         mayRetry: ({ kind }) => kind === "transient" && hold.isHeld,
       });
       if (last.kind !== "transient") return last.response;
@@ -108,31 +134,31 @@ export class JobRun {
   }
 
   /** After a lapse, the cluster may still have the hold. The record is then retried until a node responds. */
-  #maybeRecordLate(marker: OnceMarker): Promise<void> | undefined {
+  #maybeRecordLate(): Promise<void> | undefined {
     const { hold } = this;
     const { session } = hold;
     if (hold.outcome?.outcome === "succeeded" || !session.hasLapsed || !session.mayLive) return undefined;
-    const noteHold = hold.noteHold(this.#lock);
     return retryUntilFinal(session.clock.host, {
-      send: () => recordOnce(session.claims.send, noteHold, marker),
+      send: () => this.#attempt.record(session.claims.send),
       mayRetry: (last) => session.mayLive && last.response === undefined,
       isIdle: () => true,
     }).then(({ response }) => {
-      if (response?.status === 200) hold.outcome = { outcome: "succeeded", jobKey: marker.note };
+      if (response?.status === 200) hold.outcome = { outcome: "succeeded", jobKey: hold.jobKey };
     });
   }
 
   #report(failure: WorkFailure): Promise<unknown> | undefined {
     const [{ hold }, attempt, isMonitored] = [this, this.#attempt, this.#isMonitored];
-    if (hold.releasing !== undefined && attempt?.hasId !== true) return undefined;
+    if (hold.releasing !== undefined && !attempt.hasId) return undefined;
     const loss = hold.checkLoss();
-    const plain = { ...jobOutcomeOf({ once: this.#once, failure, loss }), jobKey: hold.jobKey };
-    const message = this.#keepsError && failure ? keptMessageOf(failure.error) : undefined;
-    const report = attempt?.ownReport(plain, message) ?? plain;
+    const end = { once: this.#once, isCanceled: this.#isCanceled, failure, loss };
+    const message = this.#options.keepError === true && failure ? keptMessageOf(failure.error) : undefined;
+    const report = attempt.ownReport({ ...jobOutcomeOf(end), jobKey: hold.jobKey }, message);
     const delivery = jobDeliveryOf(report, hold.policy, { loss, isMonitored });
+    if (delivery === "none") return attempt.close();
     // A monitored step that stays unreported counts as lost.
-    if (delivery === "request") return sendReport(hold, report, isMonitored).finally(() => attempt?.close());
-    if (delivery === "release") hold.outcome = report;
+    if (delivery === "request") return sendReport(hold, report, isMonitored).finally(() => attempt.close());
+    hold.outcome = report;
     // If the callback has released the hold itself, a second release carries the report.
     const { claims, id: sessionId } = hold.session;
     return hold.releasing
@@ -141,15 +167,29 @@ export class JobRun {
   }
 }
 
-/** Returns the function that sends an attempt's start. */
-export function startSenderOf({ sendOnce, timeoutMs }: Claims): SendRequest {
-  return (request) => sendOnce({ ...request, timeoutMs: startJobTimeoutMs(timeoutMs) });
+/** Returns the function that sends an attempt's start. Only a required one is retried after an internal error. */
+export function startSenderOf({ send, sendOnce, timeoutMs }: Claims, isRequired = false): SendRequest {
+  return (request) => (isRequired ? send : sendOnce)({ ...request, timeoutMs: startJobTimeoutMs(timeoutMs) });
 }
 
-function unsupportedError(release: string, isScheduled: boolean): RefusedError {
-  const why = `it requires nodes of ${release} or later`;
-  const detail = isScheduled ? `The schedule was rejected: ${why}.` : why;
+async function startFailureOf(hold: Hold, response: ApiResponse): Promise<Error> {
+  const { code, detail } = problemOf(response);
+  if (code !== "superseded") return hold.failureIn(response);
+  return new NotAcquiredError(hold.name, {
+    code: "locked",
+    reason: code,
+    ...(detail !== undefined && { detail }),
+  });
+}
+
+function unsupportedError(release: string): RefusedError {
+  const detail = `This job requires nodes of ${release} or later. Upgrade every member.`;
   return new RefusedError({ code: "config-conflict", reason: "version", detail });
+}
+
+function canceledError(signal: AbortSignal | undefined): Error {
+  const message = "its signal was aborted, so it may be incomplete. To limit only the wait, use deadlineMs";
+  return new Error(message, { cause: signal?.reason });
 }
 
 /** A callback can throw anything. Its outcome must be reported even if that value has no message. */

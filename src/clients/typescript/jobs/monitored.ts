@@ -1,6 +1,6 @@
 /** The option `overdueAfterMs`, which makes a callback a monitored job. */
 import { overdueAfterMsMax } from "../../../api/names.ts";
-import type { Work, WorkOptions } from "../acquire/options.ts";
+import type { LockOptions, Work, WorkOptions } from "../acquire/options.ts";
 import type { WorkFactory } from "../calls/held-work.ts";
 import { type RequestedResources, resourcesIn } from "../values/resources.ts";
 import { JobRun } from "./job-run.ts";
@@ -8,19 +8,15 @@ import { JobRun } from "./job-run.ts";
 /** Returns undefined without the option. Throws like `checkMonitoring`. */
 export function monitoredWork<T>(
   wanted: RequestedResources,
-  options: WorkOptions,
+  options: WorkOptions & Pick<LockOptions, "signal">,
   work: Work<T>,
 ): WorkFactory<T> | undefined {
   checkMonitoring(wanted, options);
-  const { overdueAfterMs, keepError } = options;
+  const { overdueAfterMs } = options;
   if (typeof overdueAfterMs !== "number") return undefined;
   return (hold) => {
-    const job = new JobRun(hold, keepError === true);
-    return job.asWork(async () => {
-      await job.start({ overdueAfterMs });
-      hold.assertHeld();
-      return work(hold);
-    });
+    const job = new JobRun(hold, options);
+    return job.asWork(() => job.monitor(overdueAfterMs, work));
   };
 }
 

@@ -7,4 +7,4 @@ export {
   type Requests,
   type RequestsOptions,
 } from "./requests.ts";
-export type { ApiRequest } from "./try.ts";
+export type { ApiRequest, SendRequest } from "./try.ts";

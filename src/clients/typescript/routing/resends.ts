@@ -18,7 +18,7 @@ export interface ResendFacts {
 /** Lists are excluded, because they can be slow at a healthy node. */
 const singleRead = /^\/v1\/(cluster$|(claims|sessions|locks|semaphores)\/)/;
 const acquireRoute = /^\/v1\/(claims|(locks|semaphores)\/.+:acquire)$/;
-const claimRoute = /^\/v1\/claims\/([^:]+)(:(note|reserve-note|report|sign))?$/;
+const claimRoute = /^\/v1\/claims\/([^:]+)(:(note|reserve-note|start-attempt|report|sign))?$/;
 const sessionRoute = /^\/v1\/sessions\/([^:]+)(:keepalive)?$/;
 const numberedId = /^[0-9a-f]{16}_\d+$/;
 

@@ -29,5 +29,6 @@ export {
   parseProblem,
   problemOf,
   type RawResponse,
+  unknownFieldOf,
   viewOf,
 } from "./responses.ts";

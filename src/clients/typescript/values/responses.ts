@@ -87,6 +87,14 @@ export function isInvalidField(problem: PartialProblem, path: string): boolean {
   return fieldErrorsOf(problem).some((error) => error.path === path);
 }
 
+/** Returns the path of a field that the node does not know, if it has rejected one. */
+export function unknownFieldOf(problem: PartialProblem): string | undefined {
+  // Nodes before 0.3.0 do not set `unknown`.
+  const isUnknown = ({ unknown, message }: FieldError): boolean =>
+    unknown ?? message === "is not a field of this request";
+  return fieldErrorsOf(problem).find(isUnknown)?.path;
+}
+
 function isSuccess(status: number): boolean {
   return status >= 200 && status < 300;
 }

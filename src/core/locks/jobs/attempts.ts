@@ -4,37 +4,51 @@
  */
 
 import { ownLiveClaim } from "../claims.ts";
-import type { ReportJobCommand, ScheduledStart, StartAttemptCommand } from "../commands.ts";
+import type { ReportJobCommand, StartAttemptCommand } from "../commands.ts";
 import { exclusiveLockOf } from "../names.ts";
-import { reserveNote } from "../notes/lock-notes.ts";
+import { noteNameOf } from "../notes/note-store.ts";
 import type { Outcome } from "../outcomes.ts";
 import type { Claim, MachineState } from "../records.ts";
+import { staleRunsVersion } from "../versions.ts";
 import { endAttempt, endReleased } from "./attempt-ends.ts";
 import { attemptsOf, isOpen, maybeAddAttempt } from "./attempt-store.ts";
 import { combineReport, countManualRun, recordStep } from "./hold-reports.ts";
 import type { Attempt } from "./job-records.ts";
-import { scheduleAfterStart } from "./job-schedules.ts";
+import { countSuperseded, isSameSchedule, scheduleAfterStart } from "./job-schedules.ts";
 import { jobRecordFor } from "./jobs.ts";
+import { checkMarker, recordMarker, type Verdict } from "./markers.ts";
+import { hasKey } from "./once-keys.ts";
 
 export function startAttempt(state: MachineState, command: StartAttemptCommand): Outcome {
   const claim = ownLiveClaim(state, command);
   if ("kind" in claim) return claim;
-  const { overdueAfterMs, schedule } = command;
+  const { overdueAfterMs, schedule, marker } = command;
   const name = exclusiveLockOf(state, claim, command.name)?.name;
   if (claim.state !== "held") return { kind: "not-a-job", claim };
-  if (overdueAfterMs === undefined)
+  if (overdueAfterMs === undefined && marker === undefined)
     return { kind: "attempt", claim, isDue: true, unmonitored: open(state, claim, command, undefined) };
   if (name === undefined) return { kind: "not-a-job", claim };
-  const previous = state.jobs.get(name)?.schedule;
+  const known = state.jobs.get(name);
+  const previous = known?.schedule;
   if (previous !== undefined && schedule?.isZoneDefaulted === true && schedule.timeZone !== previous.timeZone)
     return { kind: "time-zone-conflict", stored: previous.timeZone, given: schedule.timeZone };
-  const rejection = declareJob(state, claim, name, { ...command, overdueAfterMs });
-  const due = schedule === undefined || checkDue(state, name, command, schedule);
-  // An attempt that cannot reserve its note starts too, so that its client can report the failure.
-  const quota =
-    due === false ? undefined : open(state, claim, command, rejection === undefined ? name : undefined);
-  if (typeof due !== "boolean") return due;
-  return { kind: "attempt", claim, name, isDue: due, unmonitored: rejection ?? quota, previous };
+  const isMonitored = overdueAfterMs !== undefined;
+  const rejection = isMonitored ? declareJob(state, claim, name, { ...command, overdueAfterMs }) : undefined;
+  const verdict = checkDue(state, name, command);
+  if (verdict !== "due" && typeof verdict === "string") {
+    if (known !== undefined && schedule !== undefined && state.version >= staleRunsVersion) {
+      // The leader rejects this run, so it must leave no trace.
+      if (previous !== undefined && !isSameSchedule(previous, schedule)) state.jobs.set(name, known);
+      else if (verdict === "superseded") countSuperseded(state, name, schedule.wallMs);
+    }
+    return { kind: "attempt", claim, name, isDue: false, skip: verdict, unmonitored: rejection, previous };
+  }
+  // An attempt that cannot reserve its record starts too, so that its client can report the failure. If it is
+  // neither monitored nor a step, the end of its hold says all about it.
+  const jobName = isMonitored && rejection === undefined ? name : undefined;
+  const quota = isMonitored || command.isStep ? open(state, claim, command, jobName) : undefined;
+  if (verdict !== "due") return verdict;
+  return { kind: "attempt", claim, name, isDue: true, unmonitored: rejection ?? quota, previous };
 }
 
 /** Creates or updates the job's record. Returns the reason if the attempt cannot count for it. */
@@ -47,21 +61,22 @@ function declareJob(
   const job = jobRecordFor(state, claim, name, command);
   if ("kind" in job) return job;
   if (command.schedule === undefined && job.schedule !== undefined) return { kind: "job-scheduled" };
-  const schedule = command.schedule && scheduleAfterStart(job.schedule, command.schedule, state.wallMs);
+  const schedule = command.schedule && scheduleAfterStart(job.schedule, command.schedule, state);
   state.jobs.set(name, schedule === undefined ? job : { ...job, schedule, running: undefined });
   return undefined;
 }
 
-/** The lock's note remembers the keys too, so a job without a record still runs once per key. */
-function checkDue(
-  state: MachineState,
-  name: string,
-  { sessionId, claimId, key: text = "" }: StartAttemptCommand,
-  { wallMs, isRerun, noteBytesMax: bytesMax }: ScheduledStart,
-): boolean | Outcome {
-  if (!isRerun && wallMs <= (state.jobs.get(name)?.schedule?.doneWallMs ?? 0)) return false;
-  const reserved = reserveNote(state, { sessionId, claimId, name, text, isKey: true, bytesMax }, isRerun);
-  return reserved.kind === "note-reserved" ? !reserved.isDone : reserved;
+/** The lock remembers a schedule's keys too, so a job without a record still runs once per key. */
+function checkDue(state: MachineState, name: string, command: StartAttemptCommand): Verdict {
+  const { sessionId, claimId, key = "", schedule, marker } = command;
+  const hold = { sessionId, claimId, name };
+  if (schedule === undefined) return marker === undefined ? "due" : checkMarker(state, hold, marker);
+  const { wallMs, isRerun, noteBytesMax: bytesMax } = schedule;
+  const { doneWallMs = 0 } = state.jobs.get(name)?.schedule ?? {};
+  if (isRerun || wallMs > doneWallMs)
+    return checkMarker(state, hold, { text: key, isKey: true, bytesMax }, isRerun);
+  if (wallMs === doneWallMs) return "done";
+  return hasKey(state.notes.get(noteNameOf(state, name))?.keys, key) ? "done-earlier" : "superseded";
 }
 
 /** Records the attempt's start, unless it is known. Returns the quota that prevents this, if any. */
@@ -96,7 +111,7 @@ export function reportJob(state: MachineState, command: ReportJobCommand): Outco
   const claim = ownLiveClaim(state, command);
   if ("kind" in claim) return claim;
   if (claim.state !== "held") return { kind: "not-a-job", claim };
-  const { attemptId, report } = command;
+  const { sessionId, claimId, attemptId, report, name, marker } = command;
   if (attemptId === undefined) {
     recordStep(state, claim, report);
     return { kind: "job-reported", claim };
@@ -108,7 +123,13 @@ export function reportJob(state: MachineState, command: ReportJobCommand): Outco
     { attemptId, isStep: true, key: report.key, leaseRef: undefined, schedule: undefined },
     undefined,
   );
-  const attempt = attemptsOf(state, claim).find(({ id }) => id === attemptId);
+  const findAttempt = (): Attempt | undefined => attemptsOf(state, claim).find(({ id }) => id === attemptId);
+  // A delayed duplicate must not undo a rollback of the number.
+  if (marker !== undefined && findAttempt()?.isRecorded !== true) {
+    const rejection = recordMarker(state, { sessionId, claimId, name }, marker, attemptId);
+    if (rejection !== undefined) return rejection;
+  }
+  const attempt = findAttempt();
   if (attempt === undefined || isOpen(attempt)) {
     if (attempt?.jobName === undefined) countManualRun(state, claim, report, attempt);
     if (attempt === undefined) combineReport(state, claim.id, report);

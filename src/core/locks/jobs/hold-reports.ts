@@ -1,11 +1,11 @@
 /**
  * Combines the reports on a hold into one, for its history record. Also counts the runs of a job that no attempt
- * ID declares: manual runs, and the attempts of older clients, whose ends are inferred from the hold.
+ * ID declares: the attempts of older clients, whose ends are inferred from the hold, and manual runs in old versions.
  */
 import { isUnsuccessful } from "../../../base/job-outcomes.ts";
 import type { JobReport } from "../commands.ts";
 import type { Claim, ClaimEndReason, MachineState } from "../records.ts";
-import { attemptsVersion } from "../versions.ts";
+import { attemptsVersion, declaredRunsVersion } from "../versions.ts";
 import { attemptsOf } from "./attempt-store.ts";
 import type { Attempt, Job, JobRun } from "./job-records.ts";
 import { runOf, withRun } from "./job-runs.ts";
@@ -72,13 +72,17 @@ function jobOf({ jobs }: MachineState, claim: Claim): Job | undefined {
   return name === undefined ? undefined : jobs.get(name);
 }
 
-/** For a job without a schedule, counts a hold's first report, or a failure that follows a success. */
+/**
+ * Before `declaredRunsVersion`, a hold's first report, or a failure that follows a success, counts for a job
+ * without a schedule.
+ */
 export function countManualRun(
   state: MachineState,
   claim: Claim,
   report: JobReport,
   attempt?: Attempt,
 ): void {
+  if (state.version >= declaredRunsVersion) return;
   const job = jobOf(state, claim);
   if (job === undefined || job.schedule !== undefined) return;
   // Beside the job's own attempt, other work is not a rerun.

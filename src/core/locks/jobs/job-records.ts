@@ -29,6 +29,15 @@ export interface JobSchedule {
   readonly dueWallMs: number;
   /** The highest scheduled time for which it has succeeded. */
   readonly doneWallMs: number | undefined;
+  /** The scheduled times that later ones have superseded: their number, and the last of them. */
+  readonly superseded?: SupersededTimes | undefined;
+  /** `doneWallMs` when this schedule replaced another. A success up to then may be another crontab line's. */
+  readonly inheritedWallMs?: number | undefined;
+}
+
+export interface SupersededTimes {
+  readonly count: number;
+  readonly wallMs: number;
 }
 
 /** A finished attempt. */
@@ -43,7 +52,7 @@ export interface RunDetails {
   readonly attemptId: string | undefined;
   readonly key: string | undefined;
   readonly host: string;
-  /** True if the work ran under the job's lock without being declared as the job. */
+  /** True if the work ran under the job's lock without being declared as the job. Only old versions count that. */
   readonly isManual: boolean;
   /** Kept only for the latest unsuccessful run. */
   readonly error: string | undefined;

@@ -1,5 +1,7 @@
 /** Tracks the scheduled times for which a job has succeeded and is due. The leader computes the times themselves. */
 import type { Occurrence, ScheduledStart } from "../commands.ts";
+import type { MachineState } from "../records.ts";
+import { staleRunsVersion } from "../versions.ts";
 import type { Job, JobSchedule } from "./job-records.ts";
 
 /** A recorded time that is further ahead than this came from a wrong clock. */
@@ -9,7 +11,7 @@ export const futureMsMax = 600_000;
 export function scheduleAfterStart(
   known: JobSchedule | undefined,
   { expression, timeZone, wallMs, nextWallMs }: ScheduledStart,
-  nowWallMs: number,
+  { wallMs: nowWallMs, version }: Pick<MachineState, "wallMs" | "version">,
 ): JobSchedule {
   // A success in the future would suppress every run until then.
   if (known === undefined || (known.doneWallMs ?? 0) > nowWallMs + futureMsMax)
@@ -19,7 +21,23 @@ export function scheduleAfterStart(
   if (nextWallMs <= doneWallMs) return known;
   // The due time moves only if the schedule has changed, and is never postponed while a run is owed.
   const dueWallMs = wallMs <= doneWallMs ? nextWallMs : Math.min(known.dueWallMs, nextWallMs);
-  return { ...known, expression, timeZone, dueWallMs };
+  const next = { ...known, expression, timeZone, dueWallMs };
+  const isChange = version >= staleRunsVersion && !isSameSchedule(known, next);
+  return isChange ? { ...next, inheritedWallMs: doneWallMs } : next;
+}
+
+type ScheduleName = Pick<JobSchedule, "expression" | "timeZone">;
+
+export function isSameSchedule(a: ScheduleName, b: ScheduleName): boolean {
+  return a.expression === b.expression && a.timeZone === b.timeZone;
+}
+
+/** Records that a run for this scheduled time was superseded. Other hosts' runs for the same time count once. */
+export function countSuperseded({ jobs }: MachineState, name: string, wallMs: number): void {
+  const job = jobs.get(name);
+  const known = job?.schedule?.superseded ?? { count: 0, wallMs: 0 };
+  if (job?.schedule === undefined || wallMs <= known.wallMs) return;
+  jobs.set(name, { ...job, schedule: { ...job.schedule, superseded: { count: known.count + 1, wallMs } } });
 }
 
 /** Records a success for a scheduled time. */

@@ -20,6 +20,15 @@ export function withKey(keys: string | undefined, key: string): string {
   return [...hashesIn(keys).filter((other) => other !== hash), hash].slice(-keysMax).join("");
 }
 
+/** Adds `key` without evicting another. The next `withKey` restores the limit. */
+export function withExtraKey(keys: string | undefined, key: string): string | undefined {
+  return hasKey(keys, key) ? keys : `${keys ?? ""}${hashOf(key)}`;
+}
+
+export function isNewestKey(keys: string | undefined, key: string): boolean {
+  return keys?.endsWith(hashOf(key)) === true;
+}
+
 export function countKeys(keys = ""): number {
   return keys.length / hashLength;
 }

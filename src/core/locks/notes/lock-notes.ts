@@ -1,7 +1,7 @@
 /**
  * Lock notes. A note is a short string that only the lock's exclusive holder can write. The note outlives the
- * hold, and the next holder receives it with the grant. A run-once job reserves the note first. The write
- * that records the job's success then cannot be rejected. See Guarantees §4.
+ * hold, and the next holder receives it with the grant. The same record has the keys of the lock's run-once jobs.
+ * A job reserves space first, so that the write that records its success cannot be rejected. See Guarantees §4.
  */
 
 import { present } from "../../../base/assert.ts";
@@ -15,19 +15,32 @@ import { claimsQuota, tokenQuota } from "../limits/quotas.ts";
 import { exclusiveLockOf } from "../names.ts";
 import type { Outcome } from "../outcomes.ts";
 import { type Claim, type LiveLock, type LockNote, type MachineState, tokenNameIn } from "../records.ts";
-import { progressNotesVersion } from "../versions.ts";
-import { erasedNote, isBlank, noteNameOf, storeNote } from "./note-store.ts";
+import { jobKeysVersion, progressNotesVersion } from "../versions.ts";
+import { countsAsKey, erasedNote, isBlank, noteNameOf, storeNote } from "./note-store.ts";
 
 export function writeNote(state: MachineState, command: WriteNoteCommand): Outcome {
-  const outcome = maybeWrite(state, command);
+  const target = noteTargetOf(state, command);
+  if ("kind" in target) return target;
+  const isKeyOnly = command.isKey === true && state.version >= jobKeysVersion;
+  const outcome = (isKeyOnly ? maybeAddKey : maybeWrite)(state, target, command);
   if (outcome.kind === "noted" && command.attemptId !== undefined)
     recordAttemptKey(state, outcome.claim, command.attemptId);
   return outcome;
 }
 
-function maybeWrite(state: MachineState, command: WriteNoteCommand): Outcome {
-  const target = targetOf(state, command);
-  if ("kind" in target) return target;
+type NoteWrite = Omit<WriteNoteCommand, "kind">;
+
+/** Updates the record's time, so that removing old notes spares recent keys. */
+function maybeAddKey(state: MachineState, { claim, known }: NoteTarget, write: NoteWrite): Outcome {
+  const keys = withKey(known.keys, write.text);
+  const next = { ...known, keys, wallMs: state.wallMs, realm: claim.session.realm };
+  const quota = quotaFor(state, next, write.bytesMax);
+  if (quota !== undefined) return quota;
+  storeNote(state, next);
+  return { kind: "noted", claim };
+}
+
+function maybeWrite(state: MachineState, target: NoteTarget, command: NoteWrite): Outcome {
   const { claim, lock, known } = target;
   const { text, seen, replaces } = command;
   const isSameText = text === known.text;
@@ -54,13 +67,13 @@ function maybeWrite(state: MachineState, command: WriteNoteCommand): Outcome {
 /** Returns the note record that results from a write. */
 function noteAfterWrite(
   state: MachineState,
-  { claim, known }: Target,
-  { text, isKey }: WriteNoteCommand,
+  { claim, known }: NoteTarget,
+  { text, isKey }: NoteWrite,
 ): LockNote {
   const isReserved = known.reserved !== undefined;
-  // When a running job clears its progress note, the recorded keys must be kept. Clearing a note never
-  // changes which token is charged, so it cannot exceed a quota.
-  if (text === "") return { ...erasedNote(known), keys: isReserved ? known.keys : undefined };
+  const areKeysApart = state.version >= jobKeysVersion;
+  // Clearing a note never changes which token is charged, so it cannot exceed a quota.
+  if (text === "") return { ...erasedNote(known), keys: areKeysApart || isReserved ? known.keys : undefined };
   return {
     ...known,
     text,
@@ -68,35 +81,35 @@ function noteAfterWrite(
     wallMs: state.wallMs,
     realm: claim.session.realm,
     keys: isKey === true ? withKey(known.keys, text) : known.keys,
-    isProgress: isReserved && isKey !== true ? true : undefined,
+    isProgress: !areKeysApart && isReserved && isKey !== true ? true : undefined,
   };
 }
 
 /**
- * Reports whether the job has already run. If not, or for a rerun, reserves quota for its completion note,
- * `text`, so that recording the job cannot fail later in the hold. Idempotent.
+ * Reports whether the job has already run. If not, or for a rerun, reserves quota for its key or note, `text`,
+ * so that recording the job cannot fail later in the hold. Idempotent.
  */
 export function reserveNote(
   state: MachineState,
   command: Omit<ReserveNoteCommand, "kind">,
   isRerun = false,
 ): Outcome {
-  const target = targetOf(state, command);
+  const target = noteTargetOf(state, command);
   if ("kind" in target) return target;
   const { claim, known } = target;
   const { text, isKey } = command;
+  const isKeyOnly = isKey && state.version >= jobKeysVersion;
   // A number is recorded as a plain note under a reservation, so `isProgress` applies only to keys.
   const isProgress = isKey && known.isProgress === true && state.version >= progressNotesVersion;
-  const isDone = (text === known.text && !isProgress) || (isKey && hasKey(known.keys, text));
+  const isDone = (text === known.text && !isProgress && !isKeyOnly) || (isKey && hasKey(known.keys, text));
   if (isDone && !isRerun) return { kind: "note-reserved", claim, isDone: true };
-  // A 0.2.0 client stores its job key as a plain note. This job is about to overwrite the note, so add the
-  // old one to the recorded keys first.
-  const isPlainKey = isKey && known.text !== "" && known.isProgress !== true;
+  // In older versions, the note counts as a key, and this job is about to overwrite it.
+  const isPlainKey = isKey && !isKeyOnly && countsAsKey(known);
   const next = {
     ...known,
     realm: claim.session.realm,
     keys: isPlainKey ? withKey(known.keys, known.text) : known.keys,
-    reserved: Math.max(text.length, known.reserved ?? 0),
+    reserved: Math.max(isKeyOnly ? 0 : text.length, known.reserved ?? 0),
   };
   const quota = quotaFor(state, next, command.bytesMax);
   if (quota !== undefined) return quota;
@@ -116,7 +129,7 @@ export function removeNotes(state: MachineState, { notes }: RemoveNotesCommand):
   return { kind: "notes-removed", count };
 }
 
-interface Target {
+export interface NoteTarget {
   readonly claim: Claim;
   readonly lock: LiveLock;
   /** The stored note record, or an empty one. */
@@ -127,10 +140,10 @@ interface Target {
  * Resolves the command's target lock. If the command names no lock, the target is the claim's only lock. The
  * claim must hold the target exclusively.
  */
-function targetOf(
+export function noteTargetOf(
   state: MachineState,
   command: Pick<WriteNoteCommand, "sessionId" | "claimId" | "name">,
-): Target | Outcome {
+): NoteTarget | Outcome {
   const claim = ownLiveClaim(state, command);
   if ("kind" in claim) return claim;
   const lock = exclusiveLockOf(state, claim, command.name);

@@ -3,6 +3,7 @@
  * counters up to date.
  */
 import { trimName } from "../../../base/trim-name.ts";
+import { withExtraKey } from "../jobs/once-keys.ts";
 import { noteBytes } from "../limits/memory-usage.ts";
 import { addTokenUsage } from "../limits/quotas.ts";
 import type { ClaimedResource, LockNote, MachineState, ReadableState } from "../records.ts";
@@ -62,6 +63,19 @@ export function trimNoteNames(state: MachineState): void {
     const name = trimName(note.name);
     storeNote(state, erasedNote(note));
     if (note.fence > (state.notes.get(name)?.fence ?? 0)) storeNote(state, { ...note, name });
+  }
+}
+
+/** Before `jobKeysVersion`, a note that no running job wrote marks the job with that key as done. */
+export function countsAsKey({ text, isProgress }: LockNote): boolean {
+  return text !== "" && isProgress !== true;
+}
+
+/** Adds each note that counts as a key to its lock's keys, so that no finished job runs again. */
+export function separateKeysFromNotes(state: MachineState): void {
+  for (const note of state.notes.values()) {
+    const keys = countsAsKey(note) ? withExtraKey(note.keys, note.text) : note.keys;
+    storeNote(state, { ...note, keys, isProgress: undefined });
   }
 }
 

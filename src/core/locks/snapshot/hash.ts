@@ -125,8 +125,10 @@ function hashJob(hasher: Hasher, job: Job): void {
   if (job.running?.isStep === true) hasher.text("step");
   for (const run of job.runs) hashRun(hasher, run);
   if (job.schedule === undefined) return;
-  const { expression, timeZone, dueWallMs, doneWallMs = -1 } = job.schedule;
+  const { expression, timeZone, dueWallMs, doneWallMs = -1, superseded, inheritedWallMs } = job.schedule;
   hasher.text("schedule").text(expression).text(timeZone).uint(dueWallMs).uint(doneWallMs);
+  if (superseded !== undefined) hasher.text("superseded").uint(superseded.count).uint(superseded.wallMs);
+  if (inheritedWallMs !== undefined) hasher.text("inherited").uint(inheritedWallMs);
 }
 
 function hashRun(hasher: Hasher, run: JobRun): void {

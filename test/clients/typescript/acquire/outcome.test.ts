@@ -11,7 +11,10 @@ it.each([
   const sent: unknown[] = [];
   const request = async ({ body }: ApiRequest) => {
     sent.push(body?.["outcome"]);
-    return { status: body?.["outcome"] === undefined ? 200 : 422, text: "", body: { claimId: "c" } };
+    const errors = [{ path: "/outcome", message: "is not a field of this request", unknown: true }];
+    return body?.["outcome"] === undefined
+      ? { status: 200, text: "", body: { claimId: "c" } }
+      : { status: 422, text: "", body: { code: "invalid", errors } };
   };
   const claims = createClaims({ requests: { request, clusterId }, host: machineHost, timeoutMs: 1_000 });
 

@@ -9,7 +9,7 @@ import {
   NotAcquiredError,
 } from "../../../../src/index.ts";
 import { createTestCluster, type TestCluster } from "../../../../src/testing.ts";
-import { delegate, startServer } from "../../../server/frontend/harness.ts";
+import { startServer } from "../../../server/frontend/harness.ts";
 
 let cluster: TestCluster;
 const clients: Holdfast[] = [];
@@ -56,7 +56,7 @@ it("once() runs a job only once per key across all clients, but lets the next ca
   expect(results).toEqual([
     { ran: true, result: 1 },
     { ran: true, result: 2 },
-    { ran: false, note: "tuesday" },
+    { ran: false, note: "" },
   ]);
 });
 
@@ -64,10 +64,10 @@ it("once() with `newer` runs only for a higher key, and rejects a non-numeric no
   const holdfast = connect();
   const ran = [];
   for (const newer of [9, 10, 9, 10]) ran.push((await holdfast.once("deploy", { newer }, () => 0)).ran);
-  await holdfast.once("mixed", "monday", () => 0);
+  await holdfast.withLock("mixed", (lock) => lock.write("monday"));
 
   expect(ran).toEqual([true, true, false, false]);
-  await expect(holdfast.once("mixed", { newer: 1 }, () => 0)).rejects.toThrow("not a number");
+  await expect(holdfast.once("mixed", { newer: 1 }, () => 0)).rejects.toThrow("numeric note");
 });
 
 it.each(["", 7, { newer: -1 }, undefined])("once() rejects the key %j", async (key) => {
@@ -99,6 +99,19 @@ it("concurrent once() calls exclude each other even if their clients share a nam
   expect((await Promise.all([first, ...others])).map(({ ran }) => ran)).toEqual([true, false, false]);
 });
 
+it("a named holder's job reads the note that the job before it has written", async () => {
+  const slow = slowWork();
+  const first = connect({ as: "pipeline" }).once("import", "monday", slow.work);
+  const lock = await slow.started;
+  const second = connect({ as: "pipeline" }).once("import", "tuesday", ({ note }) => note);
+  await cluster.advance(100);
+
+  await lock.write("5000");
+  slow.finish();
+
+  expect((await Promise.all([first, second]))[1]).toEqual({ ran: true, result: "5000" });
+});
+
 it("once() with a named holder aborts the job and does not record it if the job's guard lock is revoked", async () => {
   const server = await startServer();
   const holdfast = createHoldfast({ endpoints: server.url, as: "pipeline", lockDelayMs: 0 });
@@ -117,25 +130,4 @@ it("once() with a named holder aborts the job and does not record it if the job'
   expect((await holdfast.once("migrate", "v7", () => 0)).ran).toBe(true);
   await holdfast.close();
   await server.close();
-});
-
-it("once() remembers only the last key while a member is running an older version", async () => {
-  const old = await startServer({
-    wrap: (node) =>
-      delegate(node, {
-        staleView: () => {
-          const view = node.staleView();
-          return { ...view, state: { ...view.state, version: 8 } };
-        },
-      }),
-  });
-  const holdfast = createHoldfast({ endpoints: old.url });
-
-  const ran = [];
-  for (const key of ["a", "a", "b", "a"]) ran.push((await holdfast.once("day", key, () => 0)).ran);
-  for (const newer of [2, 1]) ran.push((await holdfast.once("build", { newer }, () => 0)).ran);
-
-  expect(ran).toEqual([true, false, true, true, true, false]);
-  await holdfast.close();
-  await old.close();
 });

@@ -12,7 +12,7 @@ it("a scheduled job runs once per virtual minute", async () => {
 
   expect(results).toEqual([
     { ran: true, result: "2020-01-01T00:00:00Z" },
-    { ran: false, note: "2020-01-01T00:00:00Z" },
+    { ran: false, note: "" },
     { ran: true, result: "2020-01-01T00:01:00Z" },
   ]);
 });

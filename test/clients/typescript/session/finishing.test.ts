@@ -20,7 +20,7 @@ describe("a job's record", () => {
   it.each(transient)("is retried after %d %s while the hold is valid", async (status, code) => {
     const app = new VirtualApplication(world, {
       timeoutMs,
-      faults: failing("note", { status, body: { code } }),
+      faults: failing("report", { status, body: { code } }),
     });
     const job = app.holdfast.once("a", "monday", () => 1);
     await world.advance(20_000);
@@ -38,18 +38,18 @@ describe("a job's record", () => {
     await world.revoke("a%23once");
 
     await expect(world.until(job)).rejects.toMatchObject({ reason: "revoked" });
-    expect([app.sent("note"), world.nowMs < 10_000]).toEqual([[], true]);
+    expect([app.records, world.nowMs < 10_000]).toEqual([[], true]);
   });
 
   it("is not retried if it is forbidden", async () => {
     const app = new VirtualApplication(world, {
-      faults: failing("note", { status: 403, body: { code: "forbidden" } }),
+      faults: failing("report", { status: 403, body: { code: "forbidden" } }),
     });
 
     await expect(world.until(app.holdfast.once("a", "monday", () => 1))).rejects.toMatchObject({
       code: "not-recorded",
     });
-    expect([app.sent("note").length, (await world.lock("a")).state]).toEqual([1, "free"]);
+    expect([app.records.length, (await world.lock("a")).state]).toEqual([1, "free"]);
   });
 
   it("fails with the lease, but is still written before the release", async () => {
@@ -89,8 +89,9 @@ describe("a step's report", () => {
       faults: failing("report", { status: 500, body: { code: "internal" } }),
     });
 
-    await world.until(app.holdfast.once("a", "monday", () => 1));
+    const failed = app.holdfast.once("a", "monday", () => Promise.reject(new Error("failed")));
 
+    await expect(world.until(failed)).rejects.toThrow("failed");
     expect(app.sent("report")).toHaveLength(1);
   });
 });

@@ -3,6 +3,7 @@ import { describe, expect, it } from "vitest";
 import type { JobReport } from "../../../../src/core/locks/commands.ts";
 import type { Job } from "../../../../src/core/locks/jobs/job-records.ts";
 import { jobStateOf } from "../../../../src/core/locks/jobs/job-state.ts";
+import { declaredRunsVersion } from "../../../../src/core/locks/versions.ts";
 import { type AcquireOptions, TestMachine } from "../test-machine.ts";
 
 const overdueAfterMs = 60_000;
@@ -10,9 +11,9 @@ const overdueAfterMs = 60_000;
 class Jobs extends TestMachine {
   #claims = 0;
 
-  constructor() {
+  constructor(version = declaredRunsVersion) {
     super({ lockDelayMs: 0 });
-    this.raiseVersion();
+    this.do({ kind: "raise-version", version });
     this.open("s");
   }
 
@@ -141,8 +142,8 @@ describe("a monitored job", () => {
     ],
     [["skipped", "failed"], ["failed"]],
     [["failed", "succeeded"], ["failed"]],
-  ] as const)("is failing after parallel steps report %j", (reported, counted) => {
-    const jobs = new Jobs();
+  ] as const)("is failing in version 14 after parallel steps without IDs report %j", (reported, counted) => {
+    const jobs = new Jobs(14);
     const claimId = jobs.hold();
     for (const _ of [1, 2]) jobs.start(claimId);
 
@@ -151,13 +152,16 @@ describe("a monitored job", () => {
     expect([jobs.outcomes, jobs.stateAfter(0)]).toEqual([counted, "failing"]);
   });
 
-  it("is cleared by a rerun that has no option, and keeps its 14 newest runs", () => {
-    const jobs = new Jobs();
+  it.each([
+    ["counts other work under its lock in version 14", 14, "ok", "succeeded"],
+    ["ignores other work under its lock", declaredRunsVersion, "failing", "failed"],
+  ])("%s, and keeps its 14 newest runs", (_, version, state, last) => {
+    const jobs = new Jobs(version);
     for (let run = 0; run < 20; run++) jobs.attempt({ outcome: "failed" });
 
     jobs.end(jobs.hold(), { outcome: "succeeded" });
 
-    expect([jobs.stateAfter(0), jobs.job.runs.length, jobs.outcomes.at(-1)]).toEqual(["ok", 14, "succeeded"]);
+    expect([jobs.stateAfter(0), jobs.job.runs.length, jobs.outcomes.at(-1)]).toEqual([state, 14, last]);
   });
 
   it("stays removed if its attempt ends after the removal", () => {

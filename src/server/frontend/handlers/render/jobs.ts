@@ -34,6 +34,10 @@ export function jobView(job: JobStatus, nowWallMs: number): JobView {
         timeZone: schedule.timeZone,
         dueAt: wallTime(schedule.dueWallMs),
         ...(schedule.doneWallMs !== undefined && { doneKey: scheduleKeyOf(schedule.doneWallMs) }),
+        ...(schedule.superseded && {
+          superseded: schedule.superseded.count,
+          supersededKey: scheduleKeyOf(schedule.superseded.wallMs),
+        }),
       },
     }),
     ...(lastSuccessWallMs !== undefined && { lastSuccessAt: wallTime(lastSuccessWallMs) }),

@@ -4,12 +4,14 @@
  */
 
 import { unreachable } from "../../../../base/assert.ts";
+import { shellQuote } from "../../../../base/shell-quote.ts";
 import type { Outcome } from "../../../../core/locks/outcomes.ts";
 import type { Claim, ClaimRejection, Session } from "../../../../core/locks/records.ts";
 import type { NotLeading, Reply, View } from "../../../node/contract.ts";
 import { formatZoneConflict } from "../../../schedules/host-errors.ts";
 import type { HttpServerOptions } from "../contract.ts";
 import type { ResponseBudget } from "../load-shedding/response-budget.ts";
+import { scheduleRankPrefix } from "../request/schedule.ts";
 import { chosenClaimId } from "../request/session-ref.ts";
 import { invalid, type Problem, type ProblemFields, reportBug } from "./problems.ts";
 import { ackView, claimView, endedSessionView, obstacleView } from "./views.ts";
@@ -167,6 +169,11 @@ export function problemForOutcome(outcome: Outcome, view: View, budget?: Respons
       };
     case "time-zone-conflict":
       return invalid("/schedule/timeZone", formatZoneConflict(outcome.stored, outcome.given)).problem;
+    case "not-a-number": {
+      const remedy = `If it is no longer needed, remove it: holdfast notes remove --lock ${shellQuote(outcome.name)}`;
+      const note = JSON.stringify(outcome.note.slice(0, 64));
+      return invalid("/jobNumber", `requires a numeric note, but the note is ${note}. ${remedy}`).problem;
+    }
     case "attempts-full":
       return {
         code: "quota",
@@ -324,9 +331,12 @@ function superseded(
   const { blockedBy } =
     rejection === undefined ? { blockedBy: [] } : obstacleView(claim, rejection, view, budget);
   const [newer] = blockedBy;
+  const from = newer === undefined ? "" : ` from ${newer.label || newer.sessionRef}`;
+  const isScheduled = claim.terms.latest?.startsWith(scheduleRankPrefix) === true;
+  const why = isScheduled ? "for a later scheduled time" : "with the same `latest` key";
   return {
     code: "superseded",
-    detail: `A newer claim${newer && ` from ${newer.label || newer.sessionRef}`} with the same \`latest\` key replaced this one in the queue.`,
+    detail: `A newer claim${from} ${why} replaced this one in the queue.`,
     fields: { claimId: chosenClaimId(claim), reason: "superseded", blockedBy },
   };
 }

@@ -31,11 +31,13 @@ import {
   severalVersion,
   sharesVersion,
   slotsVersion,
+  staleRunsVersion,
 } from "../../../../core/locks/versions.ts";
 import type { Proposal, View } from "../../../node/contract.ts";
 import type { Exchange } from "../exchange.ts";
 import { badRequest, invalid, olderMembers, ProblemError } from "../render/problems.ts";
 import { demandOfHolder, demandRole } from "./authorize.ts";
+import { scheduledStartOf, scheduleRankOf } from "./schedule.ts";
 import { keptClaimId, keptSessionId } from "./session-ref.ts";
 
 // ---- path, query and headers ------------------------------------------------------------------------------
@@ -253,6 +255,9 @@ export function acquireProposal(
     throw new ProblemError(olderMembers("`latestNumber` requires"));
   checkWord("/owner", owner);
   checkWord("/latest", latest);
+  // A host that is rejected only after the grant could make the hosts that do not wait skip the job.
+  const scheduled = body.schedule && scheduledStartOf(body.schedule);
+  const isRanked = scheduled?.isRerun === false && latest === undefined && known.version >= staleRunsVersion;
   return {
     kind: "acquire",
     sessionId,
@@ -273,6 +278,7 @@ export function acquireProposal(
     // An older member cannot decode these fields, and a claim must not fail for their sake.
     acks: known.version >= acksVersion ? body.acks : undefined,
     ...(body.standby === true && known.version >= jobsVersion && { isStandby: true }),
+    ...(isRanked && scheduleRankOf(scheduled)),
   };
 }
 

@@ -1,14 +1,16 @@
-/** Converts the outcome fields of a request. Never rejects them, because a release must not fail for their sake. */
+/** Converts the fields of a request that describe a job and its outcome. */
 import { stripVTControlCharacters } from "node:util";
-import { jobErrorBytesMax } from "../../../../api/names.ts";
-import type { ReleaseBody } from "../../../../api/schemas.ts";
+import { isWellFormed, jobErrorBytesMax, utf8Length } from "../../../../api/names.ts";
+import type { ReleaseBody, StartAttemptBody } from "../../../../api/schemas.ts";
 import type { JobOutcome } from "../../../../base/job-outcomes.ts";
 import { printable } from "../../../../base/printable.ts";
-import type { JobReport } from "../../../../core/locks/commands.ts";
+import type { JobMarker, JobReport } from "../../../../core/locks/commands.ts";
 import { attemptsVersion } from "../../../../core/locks/versions.ts";
+import { invalid } from "../render/problems.ts";
 
 const keyLengthMax = 128;
 
+/** Never rejects the fields, because a release must not fail for their sake. */
 export function jobReportOf(outcome: JobOutcome, body: ReleaseBody, version: number): JobReport {
   const { cause, exitCode, jobKey } = body;
   const report = {
@@ -19,6 +21,22 @@ export function jobReportOf(outcome: JobOutcome, body: ReleaseBody, version: num
   };
   const error = body.error === undefined || version < attemptsVersion ? "" : errorTextOf(body.error);
   return error === "" ? report : { ...report, error };
+}
+
+/** Returns what a request with `once` checks or records. `keyBytesMax` limits the key's size. */
+export function jobMarkerOf(
+  { jobKey, jobNumber }: Pick<StartAttemptBody, "jobKey" | "jobNumber">,
+  keyBytesMax: number,
+  bytesMax: number | undefined,
+): JobMarker {
+  if (jobNumber !== undefined) {
+    if (jobKey !== undefined) throw invalid("/jobNumber", "cannot be combined with jobKey");
+    return { text: String(jobNumber), isKey: false, bytesMax };
+  }
+  if (!jobKey || !isWellFormed(jobKey) || jobKey.includes("\0"))
+    throw invalid("/jobKey", "must be well-formed Unicode without NUL, and not empty");
+  if (utf8Length(jobKey) > keyBytesMax) throw invalid("/jobKey", `must be at most ${keyBytesMax} bytes`);
+  return { text: jobKey, isKey: true, bytesMax };
 }
 
 export function jobKeyOf(given: string | undefined): string | undefined {

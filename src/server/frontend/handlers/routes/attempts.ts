@@ -1,106 +1,123 @@
 /** A holder starts an attempt, and reports how it ended. */
-import { dueWithinMsDefault } from "../../../../api/names.ts";
-import type { StartAttemptBody } from "../../../../api/schemas.ts";
+import { dueWithinMsDefault, punctualMsMax } from "../../../../api/names.ts";
+import type { ScheduleBody } from "../../../../api/schemas.ts";
 import type { AttemptStartView } from "../../../../api/types.ts";
-import type { ScheduledStart, StartAttemptCommand } from "../../../../core/locks/commands.ts";
+import type { OwnClaim, ScheduledStart, StartAttemptCommand } from "../../../../core/locks/commands.ts";
+import { isSameSchedule } from "../../../../core/locks/jobs/job-schedules.ts";
 import { jobStatusesOf } from "../../../../core/locks/jobs/job-state.ts";
 import { visibleNote } from "../../../../core/locks/notes/note-store.ts";
 import type { Outcome } from "../../../../core/locks/outcomes.ts";
-import { attemptsVersion, jobsVersion } from "../../../../core/locks/versions.ts";
+import { attemptsVersion, jobKeysVersion, jobsVersion } from "../../../../core/locks/versions.ts";
 import type { View } from "../../../node/contract.ts";
-import { clockErrorOf } from "../../../schedules/host-errors.ts";
-import {
-  abbreviationWarningsOf,
-  localTimeOf,
-  parseSchedule,
-  punctualMsMax,
-  scheduleKeyOf,
-} from "../../../schedules/schedule.ts";
+import { localTimeOf, scheduleKeyOf } from "../../../schedules/schedule.ts";
 import type { Exchange } from "../exchange.ts";
 import { jobView } from "../render/jobs.ts";
 import { problemForOutcome } from "../render/outcomes.ts";
-import { invalid, olderMembers, ProblemError } from "../render/problems.ts";
+import { invalid, olderMembers, type Problem, ProblemError } from "../render/problems.ts";
 import { demandOfHolder } from "../request/authorize.ts";
 import { checkedName, claimIdParam, ownClaimId, presentedSession } from "../request/fields.ts";
-import { jobKeyOf, jobReportOf } from "../request/job-report.ts";
+import { jobKeyOf, jobMarkerOf, jobReportOf } from "../request/job-report.ts";
+import { scheduledStartOf } from "../request/schedule.ts";
 import { chosenClaimId } from "../request/session-ref.ts";
 import { respondWithClaim } from "./claims.ts";
+import { noteLengthMax } from "./notes.ts";
 
 export const jobsMaxDefault = 1_000;
 
+/** A start this long after its scheduled time is a catch-up run, or comes from a scheduler in another zone. */
+const lateMs = 600_000;
+
+type StartedAttempt = Outcome & { readonly kind: "attempt" };
+
 export function startAttempt(exchange: Exchange<"start-attempt">): void {
-  const ids = checkedIds(exchange, attemptsVersion);
+  const { body } = exchange.request;
+  const ids = checkedIds(exchange, body.once === true ? jobKeysVersion : attemptsVersion);
   if (ids === undefined) return;
-  const {
-    attemptId,
-    step = false,
-    leaseRef,
-    lock,
-    jobKey,
-    overdueAfterMs,
-    schedule: given,
-  } = exchange.request.body;
+  const command = startCommandOf(exchange, ids);
+  const { schedule, marker } = command;
+  exchange.write(command, ({ outcome, view }) => {
+    if (outcome.kind !== "attempt") return exchange.problem(problemForOutcome(outcome, view));
+    const rejection = schedule && body.schedule && skipRejectionOf(schedule, body.schedule, outcome);
+    if (rejection !== undefined) return exchange.problem(rejection);
+    exchange.respond(200, {
+      claimId: chosenClaimId(outcome.claim),
+      due: outcome.isDue,
+      ...(outcome.skip && { reason: outcome.skip }),
+      ...(schedule && { jobKey: scheduleKeyOf(schedule.wallMs) }),
+      ...((schedule ?? marker) && { note: visibleNote(view.state, outcome.name ?? "")?.text ?? "" }),
+      warnings: [...warningsOf(command, body.schedule, outcome, view)],
+    } satisfies AttemptStartView);
+  });
+}
+
+function startCommandOf(exchange: Exchange<"start-attempt">, ids: OwnClaim): StartAttemptCommand {
+  const { body } = exchange.request;
+  const { attemptId, step = false, leaseRef, lock, once, jobKey, jobNumber, overdueAfterMs } = body;
   const { jobsMax = jobsMaxDefault, noteBytesMax } = exchange.context.options;
-  if (given !== undefined && (overdueAfterMs ?? jobKey) !== undefined)
-    throw invalid("/schedule", "cannot be combined with overdueAfterMs or jobKey");
-  const schedule = given && scheduledStartOf(given, noteBytesMax);
-  const { maxHoldMs } = exchange.node.staleView().state.claims.get(ids.claimId)?.terms ?? {};
-  const command: StartAttemptCommand = {
+  const { claims, settings } = exchange.node.staleView().state;
+  if (body.schedule !== undefined && (overdueAfterMs ?? jobKey ?? jobNumber) !== undefined)
+    throw invalid("/schedule", "cannot be combined with overdueAfterMs, jobKey or jobNumber");
+  if (jobNumber !== undefined && once !== true) throw invalid("/jobNumber", "requires once");
+  const schedule = body.schedule && scheduledStartOf(body.schedule, noteBytesMax);
+  const hasMarker = once === true && schedule === undefined;
+  const marker = hasMarker ? jobMarkerOf(body, settings?.metadataBytes ?? 0, noteBytesMax) : undefined;
+  const dueWithinMs = body.schedule?.dueWithinMs ?? claims.get(ids.claimId)?.terms.maxHoldMs;
+  return {
     kind: "start-attempt",
     ...ids,
     attemptId,
     isStep: step,
     leaseRef,
     name: lock === undefined ? undefined : checkedName(lock, "/lock"),
-    key: schedule === undefined ? jobKeyOf(jobKey) : scheduleKeyOf(schedule.wallMs),
-    overdueAfterMs:
-      given === undefined ? overdueAfterMs : (given.dueWithinMs ?? maxHoldMs ?? dueWithinMsDefault),
+    key: schedule === undefined ? jobKeyOf(marker?.text ?? jobKey) : scheduleKeyOf(schedule.wallMs),
+    overdueAfterMs: schedule === undefined ? overdueAfterMs : (dueWithinMs ?? dueWithinMsDefault),
     jobsMax,
     schedule,
+    marker,
   };
-  exchange.write(command, ({ outcome, view }) => {
-    if (outcome.kind !== "attempt") return exchange.problem(problemForOutcome(outcome, view));
-    exchange.respond(200, {
-      claimId: chosenClaimId(outcome.claim),
-      due: outcome.isDue,
-      ...(schedule && {
-        jobKey: scheduleKeyOf(schedule.wallMs),
-        note: visibleNote(view.state, outcome.name ?? "")?.text ?? "",
-      }),
-      warnings: [...warningsOf(command, given, outcome, view)],
-    } satisfies AttemptStartView);
-  });
 }
 
-function scheduledStartOf(
-  given: NonNullable<StartAttemptBody["schedule"]>,
-  noteBytesMax: number | undefined,
-): ScheduledStart {
-  const { startedAtMs, timeZoneDefaulted: isZoneDefaulted = false, rerun: isRerun = false } = given;
-  const schedule = parseSchedule(given.expression, given.timeZone);
-  if ("message" in schedule) throw invalid(`/schedule/${schedule.field}`, schedule.message);
-  const clockError = clockErrorOf(startedAtMs, Date.now());
-  if (clockError !== undefined) throw invalid("/schedule/startedAtMs", clockError);
-  const { expression, timeZone } = schedule;
-  try {
-    return {
-      expression,
-      timeZone,
-      ...schedule.occurrenceAt(startedAtMs),
-      isZoneDefaulted,
-      isRerun,
-      noteBytesMax,
-    };
-  } catch {
-    // Whatever the cron library makes of a caller's input must not stop the node.
-    throw invalid("/schedule/expression", "has no scheduled time before or after this start");
+/** Only a duplicate may be skipped. Returns the error for any other scheduled run that is not due. */
+function skipRejectionOf(
+  schedule: ScheduledStart,
+  { startedAtMs }: ScheduleBody,
+  { name, skip, previous }: StartedAttempt,
+): Problem | undefined {
+  if (skip === undefined) return undefined;
+  const key = scheduleKeyOf(schedule.wallMs);
+  if (previous !== undefined && !isSameSchedule(previous, schedule)) {
+    const message = `is ${formatSchedule(schedule)}, but ${name} has already succeeded for this time as ${formatSchedule(previous)}. ${oneScheduleAdvice}`;
+    return invalid("/schedule/expression", message).problem;
   }
+  if (skip === "superseded") {
+    const detail = `The run for ${key} is superseded, because a later scheduled time has succeeded.`;
+    return { code: "superseded", detail, fields: { reason: "superseded" } };
+  }
+  if (schedule.wallMs <= (previous?.inheritedWallMs ?? 0)) {
+    const message = `is ${formatSchedule(schedule)}, but ${name} may have succeeded for this time with another schedule. ${oneScheduleAdvice}`;
+    return invalid("/schedule/expression", message).problem;
+  }
+  if (!schedule.isZoneDefaulted || startedAtMs - schedule.wallMs <= lateMs) return undefined;
+  const message = `must be given, because the scheduler may use another zone: ${formatLateStart(schedule, startedAtMs)}, which is done`;
+  return invalid("/schedule/timeZone", message).problem;
+}
+
+const oneScheduleAdvice =
+  "Use the same schedule on every host. If these are two crontab lines, give each its own name, and let them share a second lock (--also).";
+
+function formatSchedule({ expression, timeZone }: Pick<ScheduledStart, "expression" | "timeZone">): string {
+  return `'${expression}' in ${timeZone}`;
+}
+
+function formatLateStart({ timeZone, wallMs }: ScheduledStart, startedAtMs: number): string {
+  const [started, scheduled] = [startedAtMs, wallMs].map((ms) => localTimeOf(timeZone, ms));
+  return `the run started at ${started} in ${timeZone}, long after its last scheduled time, ${scheduled}`;
 }
 
 function* warningsOf(
   { schedule, key, overdueAfterMs }: StartAttemptCommand,
-  given: StartAttemptBody["schedule"],
-  { name, isDue, unmonitored, previous }: Outcome & { readonly kind: "attempt" },
+  given: ScheduleBody | undefined,
+  { name, isDue, unmonitored, previous }: StartedAttempt,
   view: View,
 ): Iterable<AttemptStartView["warnings"][number]> {
   if (overdueAfterMs === undefined) return;
@@ -109,21 +126,16 @@ function* warningsOf(
     yield { code: "unmonitored", message };
   }
   if (schedule === undefined || given === undefined) return;
-  const { timeZone, wallMs, isRerun } = schedule;
-  yield* abbreviationWarningsOf(given.timeZone, timeZone);
-  const [from, to] = [previous ?? schedule, schedule].map((one) => `'${one.expression}' in ${one.timeZone}`);
-  if (from !== to) {
-    const skip = isDue ? "" : " This run is skipped, because a success under the old schedule counts for it.";
-    const message = `the schedule of ${name} has changed from ${from} to ${to}.${skip} Use the same on every host. If these are two crontab lines, give each its own name, and let them share a second lock (--also).`;
+  if (previous !== undefined && !isSameSchedule(previous, schedule)) {
+    const message = `the schedule of ${name} has changed from ${formatSchedule(previous)} to ${formatSchedule(schedule)}. ${oneScheduleAdvice}`;
     yield { code: "schedule-changed", message };
   }
-  if (!isRerun && given.startedAtMs - wallMs > Math.max(overdueAfterMs, punctualMsMax)) {
-    const [started, scheduled] = [given.startedAtMs, wallMs].map((ms) => localTimeOf(timeZone, ms));
+  const toleratedMs = Math.min(Math.max(overdueAfterMs, punctualMsMax), isDue ? Infinity : lateMs);
+  if (!schedule.isRerun && given.startedAtMs - schedule.wallMs > toleratedMs) {
     const message =
-      `${name} started at ${started} in ${timeZone}, long after its last scheduled time, ${scheduled}. ` +
+      `${name}: ${formatLateStart(schedule, given.startedAtMs)}. ` +
       `It ${isDue ? `runs with the key ${key}` : `is skipped, because ${key} is done`}. ` +
-      "If the scheduler started it on time, give Holdfast the scheduler's expression and time zone. " +
-      `If the zone is right but that local time is wrong, update the nodes' time zone rules (the leader has ${process.versions["tz"]}).`;
+      "If the scheduler started it on time, give Holdfast the scheduler's expression and time zone.";
     yield { code: "late-start", message };
   }
 }
@@ -143,11 +155,19 @@ export function startJob(exchange: Exchange<"start-job">): void {
 
 export function reportJob(exchange: Exchange<"report-job">): void {
   const { body } = exchange.request;
-  const { attemptId } = body;
-  const ids = checkedIds(exchange, attemptId === undefined ? jobsVersion : attemptsVersion);
+  const { attemptId, once = false, lock } = body;
+  const version = once ? jobKeysVersion : attemptId === undefined ? jobsVersion : attemptsVersion;
+  const ids = checkedIds(exchange, version);
   if (ids === undefined) return;
-  const report = jobReportOf(body.outcome, body, exchange.node.staleView().state.version);
-  exchange.write({ kind: "report-job", ...ids, report, attemptId }, ({ outcome, view }) => {
+  if (once && (attemptId === undefined || body.outcome !== "succeeded"))
+    throw invalid("/once", "requires an attemptId and the outcome succeeded");
+  // The limit on a key's size may have been lowered since the start.
+  const marker = once ? jobMarkerOf(body, noteLengthMax, exchange.context.options.noteBytesMax) : undefined;
+  const name = once && lock !== undefined ? checkedName(lock, "/lock") : undefined;
+  const jobKey = body.jobKey ?? body.jobNumber?.toString();
+  const fields = { ...body, ...(jobKey !== undefined && { jobKey }) };
+  const report = jobReportOf(body.outcome, fields, exchange.node.staleView().state.version);
+  exchange.write({ kind: "report-job", ...ids, report, attemptId, marker, name }, ({ outcome, view }) => {
     if (outcome.kind === "job-reported") respondWithClaim(exchange, outcome.claim, view);
     else exchange.problem(problemForOutcome(outcome, view));
   });
@@ -157,13 +177,16 @@ export function reportJob(exchange: Exchange<"report-job">): void {
 function checkedIds(
   exchange: Exchange<"start-attempt" | "start-job" | "report-job">,
   version: number,
-): { readonly sessionId: string; readonly claimId: string } | undefined {
+): OwnClaim | undefined {
   const { node, request } = exchange;
   if (exchange.settings() === undefined) return undefined;
   const claimId = ownClaimId(exchange, claimIdParam(exchange));
   const sessionId = presentedSession(exchange, request.body.sessionId);
   const { state } = node.staleView();
-  if (state.version < version) throw new ProblemError(olderMembers("job monitoring requires"));
+  if (state.version < version)
+    throw new ProblemError(
+      olderMembers(version === jobKeysVersion ? "`once` requires" : "job monitoring requires"),
+    );
   const claim = state.claims.get(claimId);
   if (claim?.session.id === sessionId)
     for (const { name } of claim.requested) demandOfHolder(request.caller, name);

@@ -53,7 +53,7 @@ export function reserveNote(exchange: Exchange<"reserve-note">): void {
 }
 
 /** Upper bound of the `metadataBytes` setting. An existing note may exceed the setting's current value. */
-const noteLengthMax = 65_536;
+export const noteLengthMax = 65_536;
 
 type NoteFields = Pick<WriteNoteCommand, "sessionId" | "claimId" | "name" | "text">;
 

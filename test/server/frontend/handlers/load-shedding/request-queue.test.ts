@@ -112,6 +112,8 @@ it("the request queue sheds new requests when the queue delay is too long, but n
     "ordinary",
     arrival(() => done.push("later")),
   );
+  // If this process was preempted, the turn's budget is used up, and the request waits for the next turn.
+  await until(() => done.length === 4);
 
   expect(done).toEqual(["refused", "renewal", "first", "later"]);
 });

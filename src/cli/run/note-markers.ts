@@ -1,26 +1,13 @@
 /**
- * Run-once jobs: `holdfast run --once` and `--newer`, and the library's `once`. A lock's note records that a
- * job has succeeded. If a job fails or crashes, the next caller runs it again. The caller needs exclusive use
- * of its hold from checking the note until recording success. See Guarantees §4.
+ * Checks and records a job's key or number through the note routes, for a cluster below lock machine version 15. The
+ * caller needs exclusive use of its hold from the check until the record. See Guarantees §4.
  */
-import { encodeLockName } from "../../../api/names.ts";
-import type { LockView, NoteReservationView } from "../../../api/types.ts";
-import { isUnsupported, type NoteHold, writeNote } from "../protocol/notes.ts";
-import type { SendRequest } from "../routing/try.ts";
-import { type ApiResponse, problemOf, viewOf } from "../values/responses.ts";
-
-/** What a job's success leaves in the lock's note. */
-export interface OnceMarker {
-  /** The note that records the job's success. */
-  readonly note: string;
-  /**
-   * The job's number, if a higher-numbered job can supersede this one. If undefined, the note is treated as a
-   * job key.
-   */
-  readonly number: number | undefined;
-  /** The attempt that records the note. */
-  readonly attemptId?: string | undefined;
-}
+import { encodeLockName } from "../../api/names.ts";
+import type { LockView, NoteReservationView } from "../../api/types.ts";
+import { isUnsupported, type NoteHold, writeNote } from "../../clients/typescript/protocol/index.ts";
+import type { SendRequest } from "../../clients/typescript/routing/index.ts";
+import { type ApiResponse, problemOf, viewOf } from "../../clients/typescript/values/index.ts";
+import type { OnceMarker } from "./plan.ts";
 
 /** `note` is the lock's current note. */
 export type OnceCheck =
@@ -74,8 +61,8 @@ export async function recordOnce(
   send: SendRequest,
   hold: NoteHold,
   marker: OnceMarker,
+  attemptId: string | undefined,
 ): Promise<ApiResponse> {
-  const { attemptId } = marker;
   if (marker.number === undefined)
     return writeNote(send, { ...hold, note: marker.note, once: true, attemptId });
   for (;;) {
