@@ -45,7 +45,7 @@ func (c *Client) WithLock(ctx context.Context, name string, work Work, options .
 	if err != nil {
 		return err
 	}
-	return c.runWork(ctx, l, &workRun{}, work)
+	return c.runWork(ctx, l, &workRun{caller: ctx}, work)
 }
 
 // acquisition is the state of one call, which may send several claims.
@@ -183,7 +183,7 @@ func (a *acquisition) attempt(ctx context.Context, s *session, p *place) (*Lock,
 	defer stop()
 	body := maps.Clone(a.fields)
 	body["claimId"], body["waitMs"], body["pollMs"] = l.claim, a.wait.Milliseconds(), 0
-	r := request{method: "POST", path: "/v1/claims", session: s.id, body: body, newFields: a.newFields, place: p}
+	r := request{method: "POST", path: "/v1/claims", session: s.id, body: body, newFields: a.standbyFields(), place: p}
 	if a.client.isNamed() {
 		a.addNamedFields(body)
 	} else {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"time"
 )
 
@@ -13,50 +14,28 @@ const errorBytesMax = 2048
 // stepRenewal is how often a monitored step renews its lease. The cluster tells a parallel step from a retry by this sign of life.
 const stepRenewal = time.Second
 
+// unsupportedRetry is how long a job's start is retried at a cluster that is too old. A new one raises its version moments after it starts.
+const unsupportedRetry = 5 * time.Second
+
 // attempt ties the report on some work to its start.
 type attempt struct {
 	id          string // Empty if nothing was announced, or the cluster is older than 0.6.0.
 	isConfirmed bool
 	isMonitored bool
-	isUnstarted bool     // The cluster has not accepted the schedule, so no work has run.
+	isUnstarted bool     // The cluster has not said whether the job is due, so no work has run.
 	lease       *session // Only for a monitored step, which is lost if this session ends.
 }
 
-// start announces monitored work, or a named holder's job. It fails only if the lock is lost, or if a schedule gets no response.
-func (a *attempt) start(ctx context.Context, l *Lock, j job) (response, error) {
+// start announces the work. For a run-once job, once has the field that identifies it, and the response says whether it is due.
+func (a *attempt) start(ctx context.Context, l *Lock, once map[string]any) (started response, err error) {
 	c := l.session.client
-	a.isMonitored = l.spec.overdueAfter != nil || j.schedule != nil
-	if !a.isMonitored && (j.note == "" || !c.isNamed()) {
-		return response{}, nil
-	}
-	started, err := a.announce(ctx, l, j)
-	if l.Err() != nil {
-		return started, l.Err()
-	} else if err != nil && j.schedule != nil {
-		a.isUnstarted = true
-		return started, err
-	} else if err != nil && a.isMonitored {
-		c.warn(ctx, "holdfast: the job "+l.name+" runs unmonitored", err)
-	}
-	for _, warning := range started.Warnings {
-		c.warnVisibly(ctx, "holdfast: "+warning.Message, errors.New(warning.Code))
-	}
-	return started, nil
-}
-
-func (a *attempt) announce(ctx context.Context, l *Lock, j job) (response, error) {
-	c := l.session.client
-	if !c.nodes.hasNewNode.Load() && j.schedule == nil {
-		return response{}, errors.New("the cluster is older than 0.5.0")
+	a.isMonitored = l.spec.overdueAfter != nil || once["schedule"] != nil
+	if once == nil && !c.nodes.hasNewNode.Load() {
+		return started, errors.New("the cluster is older than 0.5.0")
 	}
 	timeout := startJobTimeout(c.nodes.timeout)
 	a.id = newID()
 	body := map[string]any{"attemptId": a.id, "step": c.isNamed(), "lock": l.firstLock()}
-	if j.schedule != nil {
-		body["schedule"] = j.schedule
-	} else if j.note != "" {
-		body["jobKey"] = j.note
-	}
 	if l.spec.overdueAfter != nil {
 		body["overdueAfterMs"] = l.spec.overdueAfter.Milliseconds()
 	}
@@ -66,18 +45,53 @@ func (a *attempt) announce(ctx context.Context, l *Lock, j job) (response, error
 			body["leaseRef"] = a.lease.ref
 		}
 	}
+	if once == nil {
+		started, err = a.startMonitored(ctx, l, timeout, body)
+	} else {
+		maps.Copy(body, once)
+		started, err = startOnce(ctx, l, timeout, body)
+	}
+	a.isConfirmed, a.isUnstarted = err == nil && a.id != "", err != nil && once != nil
+	if err := l.Err(); err != nil {
+		return started, err
+	}
+	for _, warning := range started.Warnings {
+		c.warnVisibly(ctx, "holdfast: "+warning.Message, errors.New(warning.Code))
+	}
+	return started, err
+}
+
+func startOnce(ctx context.Context, l *Lock, timeout time.Duration, body map[string]any) (response, error) {
+	body["once"] = true
+	for begun := time.Now(); ; {
+		started, err := l.postWithin(ctx, timeout, ":start-attempt", body)
+		if err != nil && ctx.Err() != nil && !errors.Is(err, ctx.Err()) {
+			return started, fmt.Errorf("%w (%w)", err, ctx.Err())
+		} else if !isUnsupported(started) && !started.hasUnknownField() {
+			return started, err
+		} else if time.Since(begun) >= unsupportedRetry {
+			const detail = "This job requires nodes of 0.9.0 or later. Upgrade every member."
+			return started, &Error{Code: "config-conflict", Reason: "version", Detail: detail}
+		} else if !sleep(ctx, retryPause) {
+			return started, contextError(ctx)
+		}
+	}
+}
+
+func (a *attempt) startMonitored(ctx context.Context, l *Lock, timeout time.Duration, body map[string]any) (response, error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout) // Also counts the time behind other requests.
 	defer cancel()
 	started, err := l.postWithin(ctx, timeout, ":start-attempt", body)
-	if a.isConfirmed = err == nil; started.Code != "not-found" && started.Reason != "version" {
+	if !isUnsupported(started) {
 		return started, err
 	}
 	a.id = ""
 	defer a.closeLease()
-	if l.spec.overdueAfter == nil {
-		return started, fmt.Errorf("a schedule requires nodes of 0.6.0 or later: %w", err)
-	}
-	return l.postWithin(ctx, timeout, ":start-job", map[string]any{"overdueAfterMs": body["overdueAfterMs"], "step": c.isNamed()})
+	return l.postWithin(ctx, timeout, ":start-job", map[string]any{"overdueAfterMs": body["overdueAfterMs"], "step": body["step"]})
+}
+
+func isUnsupported(r response) bool {
+	return r.Reason == "version" || r.Code == "not-found" && r.Missing == ""
 }
 
 // openStepLease returns nil if it fails. It has its own deadline, so that the attempt can still start without a lease.

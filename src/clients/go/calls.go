@@ -10,7 +10,7 @@ import (
 type CallEvent struct {
 	Name string
 	// Outcome is "acquired" for a call that returns a lock, and "succeeded", "skipped", "failed" or "lost" for one that runs a function.
-	// Without a grant or an accepted schedule, it is "not-acquired", "unavailable", "cancelled", "closed", "lost" or "rejected".
+	// Without a grant or a job's start, it is "not-acquired", "unavailable", "cancelled", "closed", "lost" or "rejected".
 	Outcome  string
 	Duration time.Duration // Includes the wait, and a function's work and release.
 }

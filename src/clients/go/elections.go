@@ -21,7 +21,7 @@ func (c *Client) Elect(ctx context.Context, name, value string, lead Work, optio
 	if c.isNamed() {
 		return invalid("All clients of a named holder would lead at the same time. Use a client without Options.As.")
 	}
-	options = append(slices.Clone(options), func(spec *claimSpec) { spec.isCampaign = true })
+	options = append(slices.Clone(options), func(spec *claimSpec) { spec.isCampaign, spec.isStandby = true, true })
 	if value != "" {
 		options = append(options, Metadata(map[string]string{"value": value}))
 	}

@@ -19,7 +19,7 @@ var (
 	ErrLost = errors.New("lock lost")
 	// ErrUnavailable means that no node served the request. The same call may succeed later.
 	ErrUnavailable = errors.New("the Holdfast cluster is unavailable")
-	// ErrNotRecorded means that a run-once job succeeded, but that this was not recorded.
+	// ErrNotRecorded means that a run-once job returned nil but was not recorded, because the record failed or the job's context had ended.
 	ErrNotRecorded = errors.New("the job succeeded, but may run again because it was not recorded")
 	// ErrClosed means that the client was closed.
 	ErrClosed = errors.New("the Holdfast client was closed")

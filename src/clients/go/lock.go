@@ -45,11 +45,11 @@ type Lock struct {
 	grantedAt     time.Time
 	isEndReported atomic.Bool
 
-	outcome    atomic.Pointer[map[string]any] // The fields that the release reports.
-	unrecorded atomic.Pointer[job]            // A job that has succeeded, but whose record no node has confirmed.
-	unlock     sync.Once
-	unlocked   chan struct{} // Closed once result is set.
-	result     error
+	outcome           atomic.Pointer[map[string]any] // The fields that the release reports.
+	beforeLateRelease atomic.Pointer[func()]         // Runs before a release that follows a lapse, and may replace the outcome.
+	unlock            sync.Once
+	unlocked          chan struct{} // Closed once result is set.
+	result            error
 }
 
 func newLock(s *session, spec *claimSpec) *Lock {
@@ -316,10 +316,10 @@ func (l *Lock) release(report func(error)) {
 	}
 	report(fmt.Errorf("%w: %w", ErrUnavailable, cause))
 	// Cluster time stops during an outage, so the session may outlive its lease.
-	if j := l.unrecorded.Load(); j != nil && j.recordLate(l) {
-		r.newFields = map[string]any{"outcome": "succeeded", "jobKey": j.note}
+	if hook := l.beforeLateRelease.Load(); hook != nil {
+		(*hook)()
 	}
-	_, _ = s.request(s.client.ctx, r)
+	_, _ = s.request(s.client.ctx, l.releaseRequest(outageTimeout))
 }
 
 // limit sets the hold's deadline, unless it has an earlier one. The caller holds the session's mutex.

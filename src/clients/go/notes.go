@@ -25,16 +25,6 @@ func (l *Lock) Write(text string) error { return l.WriteNote(l.firstLock(), text
 
 // WriteNote is like Write, for one lock of a multi-lock acquisition.
 func (l *Lock) WriteNote(name, text string) error {
-	return l.write(name, text, map[string]any{})
-}
-
-func (l *Lock) firstLock() string {
-	resources := l.granted()
-	return resources[max(0, slices.IndexFunc(resources, func(r resourceView) bool { return r.Lock != "" }))].name()
-}
-
-// write writes a note. The body has any further fields of the request.
-func (l *Lock) write(name, text string, body map[string]any) error {
 	if err := checkUTF8("note", text); err != nil {
 		return err
 	}
@@ -44,7 +34,7 @@ func (l *Lock) write(name, text string, body map[string]any) error {
 	}
 	l.writing.Lock()
 	defer l.writing.Unlock()
-	body["note"], body["lock"] = text, l.granted()[i].name()
+	body := map[string]any{"note": text, "lock": l.granted()[i].name()}
 	for {
 		if err := l.Err(); err != nil {
 			return err
@@ -57,12 +47,21 @@ func (l *Lock) write(name, text string, body map[string]any) error {
 		}
 		if err == nil {
 			l.revision = written.Revision
-			l.mutex.Lock()
-			l.resources[i].Note = text
-			l.mutex.Unlock()
+			l.setNote(name, text)
 		}
 		return err
 	}
+}
+
+func (l *Lock) setNote(name, text string) {
+	l.mutex.Lock()
+	defer l.mutex.Unlock()
+	l.resources[indexOf(l.resources, name)].Note = text
+}
+
+func (l *Lock) firstLock() string {
+	resources := l.granted()
+	return resources[max(0, slices.IndexFunc(resources, func(r resourceView) bool { return r.Lock != "" }))].name()
 }
 
 // post sends a request on the held claim, and marks the lock as lost if the response shows that it is.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"strconv"
 )
 
@@ -11,17 +12,18 @@ import (
 type Work func(ctx context.Context, lock *Lock) error
 
 // Once runs work under the lock, unless a job with this key has already succeeded there. It reports whether work was called. If work fails
-// or the process dies, the next caller runs the job again. The lock's note records the success, as with `holdfast run --once`. If work
-// succeeded but that could not be recorded, the error matches ErrNotRecorded.
+// or the process dies, the next caller runs the job again. The cluster records the key, as with `holdfast run --once`. If work succeeded
+// but that could not be recorded, the error matches ErrNotRecorded.
 //
-// A job whose context a shutdown or a loss has ended is not recorded. If your own cancellation cuts it short, work must return an error.
+// A job whose context has ended is not recorded, even if work returns nil. If the caller canceled it, the error matches ErrNotRecorded and
+// ctx.Err(). To limit only the wait for the lock, use MaxWait.
 func (c *Client) Once(ctx context.Context, name, key string, work Work, options ...LockOption) (ran bool, err error) {
 	if key == "" {
 		return false, invalid("The key must not be empty.")
 	} else if err := checkUTF8("key", key); err != nil {
 		return false, err
 	}
-	return c.once(ctx, name, job{note: key}, work, options)
+	return c.once(ctx, name, job{key: key, marker: map[string]any{"jobKey": key}}, work, options)
 }
 
 // OnceNewer is like Once, but skips the job if one with the same or a higher number has succeeded, as with `holdfast run --newer`.
@@ -29,27 +31,26 @@ func (c *Client) OnceNewer(ctx context.Context, name string, number int64, work 
 	if number < 0 || number > jobNumberMax {
 		return false, invalid("The number must be between 0 and 2^53 - 1.")
 	}
-	return c.once(ctx, name, job{note: strconv.FormatInt(number, 10), number: uint64(number), isNumbered: true}, work, options)
+	return c.once(ctx, name, job{key: strconv.FormatInt(number, 10), marker: map[string]any{"jobNumber": number}}, work, options)
 }
 
 // jobNumberMax is the highest number that clients in all languages can compare.
 const jobNumberMax = 1<<53 - 1
 
+// job identifies a run-once job. The cluster decides whether it is due.
 type job struct {
-	note       string
-	number     uint64
-	isNumbered bool
-	schedule   map[string]any // If set, the note comes from the cluster.
-	attemptID  string         // Of the attempt that records the note, if the cluster has confirmed its start.
+	key      string
+	marker   map[string]any // The key or the number, as a request's field.
+	schedule map[string]any // If set, the key and the marker come from the cluster.
 }
 
 func (c *Client) once(ctx context.Context, name string, j job, work Work, options []LockOption) (ran bool, err error) {
-	state := &workRun{isJob: true, lacksGuard: c.isNamed()}
+	state := &workRun{isJob: true, lacksGuard: c.isNamed(), caller: ctx}
 	run := func(ctx context.Context, l *Lock) error {
 		if isDue, err := j.start(ctx, l, &state.attempt); err != nil || !isDue {
 			state.isSkipped = err == nil
 			return err
-		} else if err := l.Err(); err != nil {
+		} else if err := checkMayStart(ctx, l); err != nil {
 			return err
 		}
 		ran = true
@@ -60,16 +61,23 @@ func (c *Client) once(ctx context.Context, name string, j job, work Work, option
 			return err
 		} else if state.interruption != nil {
 			return state.interruption
+		} else if state.isCanceled = state.caller.Err() != nil; state.isCanceled {
+			const advice = "its context has ended, so it may be incomplete; to limit only the wait, use MaxWait"
+			return fmt.Errorf("%w: %s: %w", ErrNotRecorded, advice, contextError(state.caller))
 		}
 		state.isRecording = true
-		return j.recordWhileHeld(l)
+		return j.record(l, state.attempt.id)
 	}
-	asJob := func(spec *claimSpec) { spec.isJob, spec.isScheduled = true, j.schedule != nil }
-	l, err := c.Lock(ctx, name, append(forWork(options), asJob)...)
+	spec, err := j.claimSpec(name, options)
 	if err != nil {
 		return false, err
 	}
-	l.jobKey = j.note
+	l, err := c.acquireSpec(ctx, spec, claimWaitMax)
+	if err != nil {
+		c.reportCall(ctx, spec, outcomeWithoutGrant(err))
+		return false, err
+	}
+	l.jobKey = j.key
 	for _, outer := range heldIn(ctx) {
 		if outer.term != nil && outer.term.beginJob() {
 			defer outer.term.endJobs(1)
@@ -82,7 +90,7 @@ func (c *Client) once(ctx context.Context, name string, j job, work Work, option
 	// All clients of a named holder share the hold, so a guard lock in a private session serializes their jobs.
 	err = c.runWork(ctx, l, state, func(ctx context.Context, _ *Lock) error {
 		guard, err := c.unnamed.Lock(ctx, l.firstLock()+"#once", func(spec *claimSpec) {
-			spec.maxWait, spec.newFields = l.spec.maxWait, l.spec.newFields // A standby also waits for its guard as one.
+			spec.maxWait, spec.isStandby = l.spec.maxWait, l.spec.isStandby
 		})
 		if err != nil {
 			return err
@@ -107,123 +115,60 @@ func (l *Lock) runAndUnlock(ctx context.Context, work Work) (err error) {
 	return work(l.Context(ctx), l)
 }
 
-// start starts the attempt, and reports whether the job must run.
+// claimSpec returns the request for the job's lock. Every host of a monitored job waits for that lock, as a standby.
+func (j job) claimSpec(name string, options []LockOption) (*claimSpec, error) {
+	spec, err := newClaimSpec([]Resource{{Name: name}}, forWork(options))
+	if err != nil {
+		return nil, err
+	}
+	spec.isStandby, spec.schedule = j.schedule != nil || spec.overdueAfter != nil, j.schedule
+	if j.schedule != nil {
+		err = checkScheduled(spec)
+	}
+	return spec, err
+}
+
+// start starts the attempt, and reports whether the job is due. If so, the cluster has reserved space to record its success.
 func (j *job) start(ctx context.Context, l *Lock, a *attempt) (bool, error) {
-	started, err := a.start(ctx, l, *j)
+	fields := j.marker
+	if j.schedule != nil {
+		fields = map[string]any{"schedule": j.schedule}
+	}
+	started, err := a.start(ctx, l, fields)
 	if err != nil {
 		return false, err
 	}
-	if a.isConfirmed {
-		j.attemptID = a.id
+	if j.schedule != nil {
+		j.marker, l.jobKey = map[string]any{"jobKey": started.JobKey}, started.JobKey
 	}
-	if j.schedule == nil {
-		return j.reserve(ctx, l)
-	}
-	j.note, l.jobKey = started.JobKey, started.JobKey
+	l.setNote(l.firstLock(), started.Note) // The note in the grant may be stale if other processes share the hold.
 	return started.Due, nil
 }
 
-// withAttempt makes the record count as the attempt's success.
-func (j job) withAttempt(body map[string]any) map[string]any {
-	if j.attemptID != "" {
-		body["attemptId"] = j.attemptID
-	}
-	return body
-}
-
-// reserve reports whether the job must run. If so, it has reserved space to record the success.
-func (j job) reserve(ctx context.Context, l *Lock) (bool, error) {
-	// Read first, so that a finished job is skipped even if no space is left for notes.
-	note, err := l.currentNote(ctx)
-	if err != nil {
-		return false, err
-	}
-	if isDue, err := j.isDueAfter(note); err != nil || !isDue {
-		return false, err
-	}
-	reserved, err := l.post(ctx, ":reserve-note", map[string]any{"lock": l.firstLock(), "note": j.note, "once": !j.isNumbered})
-	if err != nil || reserved.Done {
-		return false, err
-	}
-	return j.isDueAfter(reserved.Note)
-}
-
-func (j job) isDueAfter(note string) (bool, error) {
-	// Only the cluster can tell a recorded key from a progress note with the same text.
-	if note == "" || !j.isNumbered {
-		return true, nil
-	}
-	last, err := strconv.ParseUint(note, 10, 53)
-	if err != nil {
-		return false, invalid(fmt.Sprintf(`The lock's note is %q, which is not a number. Remove it with Write("").`, note))
-	}
-	return last < j.number, nil
-}
-
-// recordWhileHeld retries for as long as the hold is valid, because the next holder would otherwise repeat the job.
-func (j job) recordWhileHeld(l *Lock) error {
-	err := j.record(l)
+// record retries for as long as the hold is valid, and ignores the caller's context, because the next holder would otherwise repeat the job.
+func (j job) record(l *Lock, attemptID string) error {
+	body := map[string]any{"outcome": "succeeded", "once": true, "attemptId": attemptID, "lock": l.firstLock()}
+	maps.Copy(body, j.marker)
+	l.writing.Lock() // The record follows the pending note writes.
+	defer l.writing.Unlock()
+	_, err := l.post(l.ctx, ":report", body)
 	// A rejected token may be replaced. If it is not, renewals fail too, which ends the hold.
 	for (errors.Is(err, ErrUnavailable) || hasCode(err, "unauthenticated")) && l.Err() == nil && sleep(l.ctx, retryPause) {
-		err = j.record(l)
+		_, err = l.post(l.ctx, ":report", body)
 	}
-	if err != nil {
-		l.unrecorded.Store(&j)
-		return fmt.Errorf("%w: %w", ErrNotRecorded, err)
+	if err == nil {
+		return nil
 	}
-	return nil
+	retry := func() { recordLate(l, body) }
+	l.beforeLateRelease.Store(&retry)
+	return fmt.Errorf("%w: %w", ErrNotRecorded, err)
 }
 
-// record ignores the caller's context, because a job that has succeeded must not run again. It never lowers a recorded number.
-func (j job) record(l *Lock) error {
-	if !j.isNumbered {
-		return l.write(l.firstLock(), j.note, j.withAttempt(map[string]any{"once": true}))
-	}
-	for {
-		current, err := l.currentNote(l.ctx)
-		if err != nil {
-			return err
-		}
-		if err := l.write(l.firstLock(), j.noteAfter(current), j.withAttempt(map[string]any{"replaces": current})); !hasCode(err, "note-changed") {
-			return err
-		}
-	}
-}
-
-// recordLate records the job after a lapse, and reports whether it did. The cluster accepts that only if the hold has never ended.
-func (j job) recordLate(l *Lock) bool {
+// recordLate records the job after a lapse. The cluster accepts that only if the hold has never ended.
+func recordLate(l *Lock, body map[string]any) {
 	s := l.session
-	l.writing.Lock()
-	body := j.withAttempt(map[string]any{"lock": l.firstLock(), "note": j.note, "once": !j.isNumbered, "seen": l.revision})
-	l.writing.Unlock()
-	for {
-		if j.isNumbered {
-			found, err := s.request(s.client.ctx, request{method: "GET", path: lockPath(l.firstLock()), timeout: outageTimeout})
-			if err != nil {
-				return false
-			}
-			body["note"], body["replaces"] = j.noteAfter(found.Note), found.Note
-		}
-		r := request{method: "POST", path: "/v1/claims/" + l.claim + ":note", session: s.id, body: body, timeout: outageTimeout}
-		written, err := s.request(s.client.ctx, r)
-		if written.Code == "note-conflict" {
-			body["seen"] = written.Claim.Revision
-		} else if written.Code != "note-changed" {
-			return err == nil
-		}
+	r := request{method: "POST", path: "/v1/claims/" + l.claim + ":report", session: s.id, body: body, timeout: outageTimeout}
+	if _, err := s.request(s.client.ctx, r); err == nil {
+		l.outcome.Store(&map[string]any{"outcome": "succeeded", "jobKey": l.jobKey})
 	}
-}
-
-// noteAfter returns the note that replaces current, which stays if it is a higher number.
-func (j job) noteAfter(current string) string {
-	if isDue, err := j.isDueAfter(current); err == nil && !isDue {
-		return current
-	}
-	return j.note
-}
-
-// currentNote reads the note from the cluster. The one in the grant may be stale if other processes share the hold.
-func (l *Lock) currentNote(ctx context.Context) (string, error) {
-	found, err := l.session.request(ctx, request{method: "GET", path: lockPath(l.firstLock())})
-	return found.Note, err
 }

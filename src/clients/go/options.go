@@ -124,13 +124,12 @@ type claimSpec struct {
 	metadata  map[string]string
 	maxWait   *time.Duration
 	fields    map[string]any // The request body, without the fields that differ between the call's claims.
-	newFields map[string]any // As in request.
+	schedule  map[string]any // Lets a standby supersede those that wait for an earlier scheduled time.
 
 	overdueAfter *time.Duration
 	keepsError   bool
 	isForWork    bool
-	isJob        bool
-	isScheduled  bool
+	isStandby    bool // A long wait is expected, and raises no alert.
 	isCampaign   bool
 	begun        time.Time // When the call began.
 }
@@ -160,13 +159,16 @@ func newClaimSpec(resources []Resource, options []LockOption) (*claimSpec, error
 	if len(spec.metadata) > 0 {
 		spec.fields["metadata"] = spec.metadata
 	}
-	if spec.isCampaign || spec.isScheduled || spec.isJob && spec.overdueAfter != nil {
-		spec.newFields = map[string]any{"standby": true}
-	}
-	// The cluster validates a schedule after the grant, so a rejected host's minimum hold would block the others.
-	if minHoldMs, _ := spec.fields["minHoldMs"].(int64); spec.isScheduled && minHoldMs > 0 {
-		return nil, invalid("A Schedule already skips a job that has succeeded. Remove MinHold.")
-	}
 	latest, _ := spec.fields["latest"].(string)
 	return spec, errors.Join(spec.checkOverdueAfter(), checkUTF8("name", spec.name), checkUTF8("key", latest), checkMetadata(spec.metadata))
+}
+
+// standbyFields returns the part of the request body that older nodes reject.
+func (spec *claimSpec) standbyFields() map[string]any {
+	if !spec.isStandby {
+		return nil
+	} else if spec.schedule == nil {
+		return map[string]any{"standby": true}
+	}
+	return map[string]any{"standby": true, "schedule": spec.schedule}
 }

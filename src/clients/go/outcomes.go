@@ -17,11 +17,13 @@ func (t *termination) Error() string { return t.detail }
 
 // workRun is one run of a Work function.
 type workRun struct {
+	caller       context.Context // Unlike the work's context, it does not end with the lock. Nil for a term.
 	attempt      attempt
 	isJob        bool // A run-once job starts its attempt itself, once it has its guard lock.
 	lacksGuard   bool // The job has not been granted its guard lock, so there is no attempt to report.
 	isTerm       bool
 	isSkipped    bool
+	isCanceled   bool  // The job has returned nil, but its caller had canceled it.
 	isRecording  bool  // The work has succeeded under a valid hold.
 	interruption error // See interruptionOf.
 }
@@ -36,8 +38,10 @@ func outcomeOf(run workRun, loss, err error, wasAskedToStop bool) (outcome, caus
 		return "", ""
 	case run.isTerm:
 		return "failed", ""
-	case run.isSkipped:
+	case run.isSkipped || run.attempt.isUnstarted && hasCode(err, "superseded"):
 		return "skipped", ""
+	case run.isCanceled && !errors.Is(loss, ErrLost):
+		return "terminated", ""
 	case run.isRecording && err != nil && (errors.Is(err, ErrLost) || errors.Is(loss, ErrLost)):
 		return "lost", ""
 	case run.isRecording || !errors.Is(loss, ErrLost):
@@ -65,13 +69,32 @@ func (run *workRun) reporting(work Work) Work {
 			outcome, cause := outcomeOf(*run, loss, err, ctx.Err() != nil)
 			run.attempt.end(l, outcome, cause, l.jobKey, err)
 		}()
-		if !run.isJob {
-			if _, err := run.attempt.start(ctx, l, job{}); err != nil {
-				return err
-			}
+		if run.isJob || l.spec.overdueAfter == nil {
+			return work(ctx, l)
 		}
-		return work(ctx, l)
+		return run.monitor(ctx, l, work)
 	}
+}
+
+// monitor runs the work unmonitored, with a warning, if the cluster does not confirm its start.
+func (run *workRun) monitor(ctx context.Context, l *Lock, work Work) error {
+	_, failure := run.attempt.start(ctx, l, nil)
+	if err := checkMayStart(ctx, l); err != nil {
+		return err
+	} else if failure != nil {
+		l.session.client.warn(ctx, "holdfast: the job "+l.name+" runs unmonitored", failure)
+	}
+	err := work(ctx, l)
+	run.isCanceled = err == nil && run.caller.Err() != nil
+	return err
+}
+
+// checkMayStart returns an error if the lock was lost, or the job canceled, while its attempt was starting.
+func checkMayStart(ctx context.Context, l *Lock) error {
+	if err := l.Err(); err != nil || ctx.Err() == nil {
+		return err
+	}
+	return contextError(ctx)
 }
 
 func (l *Lock) releaseRequest(timeout time.Duration) request {
@@ -94,8 +117,6 @@ func (spec *claimSpec) checkOverdueAfter() error {
 	switch after := spec.overdueAfter; {
 	case after == nil:
 		return nil
-	case spec.isScheduled:
-		return invalid("With a Schedule, use DueWithin instead of OverdueAfter.")
 	case !spec.isForWork || !spec.resources[0].isLock() || spec.resources[0].Shared:
 		return invalid("OverdueAfter requires WithLock, Once or OnceNewer, and an exclusive lock.")
 	case *after < time.Second || *after > overdueAfterMax:

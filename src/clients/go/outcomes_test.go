@@ -3,6 +3,7 @@ package holdfast
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"log"
@@ -92,11 +93,26 @@ func TestAScheduleWarnsWithoutALogger(t *testing.T) {
 	var output bytes.Buffer
 	defer log.SetOutput(log.Writer())
 	log.SetOutput(&output)
-	daily, work := Schedule{Expression: "@daily", TimeZone: "BST"}, func(context.Context, *Lock) error { return nil }
-	_, err := newClient(t, Options{}).OnceScheduled(background, t.Name(), daily, work)
-	check(t, err)
-	if !strings.Contains(output.String(), "ambiguous-zone") {
+	client, work := newClient(t, Options{}), func(context.Context, *Lock) error { return nil }
+	for _, expression := range []string{"@yearly", "* * * * *"} {
+		_, err := client.OnceScheduled(background, t.Name(), Schedule{Expression: expression, TimeZone: "UTC", Rerun: true}, work)
+		check(t, err)
+	}
+	if !strings.Contains(output.String(), "schedule-changed") {
 		t.Error(output.String())
+	}
+}
+
+func TestACanceledJobFailsWithTheContextsErrorAndStaysDue(t *testing.T) {
+	t.Parallel()
+	client := newClient(t, Options{})
+	ctx, cancel := context.WithCancelCause(background)
+	ran, err := client.Once(ctx, t.Name(), "k", func(context.Context, *Lock) error { cancel(io.EOF); return nil })
+	if !ran || !errors.Is(err, ErrNotRecorded) || !errors.Is(err, context.Canceled) || !errors.Is(err, io.EOF) {
+		t.Error(ran, err)
+	}
+	if ran, err := client.Once(background, t.Name(), "k", func(context.Context, *Lock) error { return nil }); !ran || err != nil {
+		t.Error(ran, err)
 	}
 }
 

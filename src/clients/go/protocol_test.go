@@ -13,6 +13,7 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+	_ "time/tzdata"
 )
 
 // script maps the end of a path to a function that returns more fields for the response, such as "status".
@@ -117,22 +118,40 @@ func TestAloneRetriesAKeepAliveWithinItsCall(t *testing.T) {
 	}}), "a"))
 }
 
-func TestAloneNeverLowersARecordedNumber(t *testing.T) {
+func TestAloneSendsTheOffsetOfAKnownZone(t *testing.T) {
 	t.Parallel()
-	var note atomic.Value
-	note.Store("7")
-	client := scriptedClient(t, script{
-		"/locks/a": func(*Client, object) object { return object{"note": note.Load()} },
-		":note":    func(_ *Client, body object) object { note.Store(body["note"]); return nil },
-	})
-	for _, number := range []int64{7, 8} {
-		ran, err := client.OnceNewer(background, "a", number, func(context.Context, *Lock) error { note.Store("9"); return nil })
-		if err != nil || ran != (number == 8) {
-			t.Error(number, ran, err)
+	for zone, want := range map[string]any{"Asia/Kolkata": 19_800.0, "Mars/Olympus": nil} {
+		offsets := make(chan any, 10)
+		record := func(_ *Client, body object) object {
+			offsets <- body["schedule"].(object)["utcOffsetSeconds"]
+			return nil
+		}
+		client := scriptedClient(t, script{":start-attempt": record})
+		ran, err := client.OnceScheduled(background, "a", Schedule{Expression: "@daily", TimeZone: zone}, nil)
+		if offset := <-offsets; ran || err != nil || offset != want {
+			t.Error(zone, ran, err, offset)
 		}
 	}
-	if note.Load() != "9" {
-		t.Error(note.Load())
+}
+
+func TestAloneStartsNoCanceledJob(t *testing.T) {
+	t.Parallel()
+	work := func(context.Context, *Lock) error { return errors.New("it ran") }
+	for _, isOnce := range []bool{false, true} {
+		ctx, cancel := context.WithCancel(background)
+		client := scriptedClient(t, script{
+			"/claims":        func(client *Client, _ object) object { client.nodes.hasNewNode.Store(true); return nil },
+			":start-attempt": func(*Client, object) object { cancel(); return object{"due": true} },
+		})
+		var err error
+		if isOnce {
+			_, err = client.Once(ctx, "a", "k", work)
+		} else {
+			err = client.WithLock(ctx, "a", work, OverdueAfter(time.Hour))
+		}
+		if cancel(); !errors.Is(err, context.Canceled) {
+			t.Error(isOnce, err)
+		}
 	}
 }
 

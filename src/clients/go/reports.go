@@ -21,12 +21,13 @@ const (
 	byRequest
 )
 
-// deliveryOf uses the release if there is one. A named holder's hold continues, and its plain success is not worth a request.
+// deliveryOf uses the release if there is one. A named holder's hold continues. Its plain success is not worth a request, and a job with
+// a key has already reported its success.
 func deliveryOf(outcome, key string, isNamed, isMonitored bool) delivery {
 	switch {
 	case !isNamed:
 		return withRelease
-	case outcome == "succeeded" && key == "" && !isMonitored:
+	case outcome == "succeeded" && (key != "" || !isMonitored):
 		return unreported
 	}
 	return byRequest

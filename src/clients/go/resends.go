@@ -18,7 +18,7 @@ const (
 var (
 	singleRead   = regexp.MustCompile(`^/v1/(cluster$|(claims|sessions|locks|semaphores)/)`) // Lists can be slow at a healthy node.
 	acquireRoute = regexp.MustCompile(`^/v1/(claims|(locks|semaphores)/.+:acquire)$`)
-	claimRoute   = regexp.MustCompile(`^/v1/claims/([^:]+)(:(note|reserve-note|report|sign))?$`)
+	claimRoute   = regexp.MustCompile(`^/v1/claims/([^:]+)(:(note|start-attempt|report|sign))?$`)
 	sessionRoute = regexp.MustCompile(`^/v1/sessions/([^:]+)(:keepalive)?$`)
 	numberedID   = regexp.MustCompile(`^[0-9a-f]{16}_\d+$`)
 )

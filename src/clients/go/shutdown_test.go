@@ -69,8 +69,14 @@ func TestShutdownStopsALeaderBetweenTwoJobs(t *testing.T) {
 		_, err = client.Once(context.WithoutCancel(ctx), t.Name()+"/job", "cleanup", func(context.Context, *Lock) error { return nil })
 		return err
 	})
-	if note := mustLock(t, newClient(t, Options{}), t.Name()+"/job").Note(); !errors.Is(err, ErrClosed) || note != "cleanup" {
-		t.Error(err, note)
+	if !errors.Is(err, ErrClosed) {
+		t.Error(err)
+	}
+	for _, key := range []string{"k", "cleanup"} {
+		ran, err := newClient(t, Options{}).Once(background, t.Name()+"/job", key, func(context.Context, *Lock) error { return nil })
+		if ran || err != nil {
+			t.Error(key, ran, err)
+		}
 	}
 	check(t, client.Shutdown(background))
 }
@@ -135,8 +141,8 @@ func TestAPanickingLoggerLeaksNoLock(t *testing.T) {
 func TestAPanickingLoggerFailsNoJob(t *testing.T) {
 	t.Parallel()
 	client := newClient(t, Options{Logger: slog.New(panickingHandler{slog.NewTextHandler(nil, nil)})})
-	for _, expression := range []string{"@daily", "@hourly"} { // The change causes a warning.
-		schedule := Schedule{Expression: expression, TimeZone: "UTC"}
+	for _, expression := range []string{"@yearly", "* * * * *"} { // The change causes a warning.
+		schedule := Schedule{Expression: expression, TimeZone: "UTC", Rerun: true}
 		_, err := client.OnceScheduled(background, t.Name(), schedule, func(context.Context, *Lock) error { return nil })
 		check(t, err)
 	}
