@@ -12,8 +12,7 @@ import time
 import uuid
 from typing import Generator, NamedTuple, Optional, Tuple
 
-from ._arguments import Limits, Target, lock_path, resource_name, trim
-from ._attempt import Attempt
+from ._arguments import Limits, Target, lock_path, resource_name, trim, without_none
 from ._claims import POLL_SECONDS, Claim
 from ._clock import now
 from ._concurrency import AwaitableEvent
@@ -30,6 +29,7 @@ from ._errors import (
 from ._lease import deadline_of
 from ._loss import MAX_HOLD, session_ended
 from ._places import Place, Places, Submission
+from ._reports import Reporter
 from ._runtime import Runtime
 from ._session import Session
 from ._transport import Abandoned
@@ -76,7 +76,9 @@ class Acquisition:
         places: Places | None,
     ):
         self.grant: Grant | None = None
-        self.attempt: Attempt | None = None
+        self.reporter: Reporter | None = None
+        if target.create_reporter is not None:
+            self.reporter = target.create_reporter(runtime, target)
         self.owner = owner
         self._runtime, self._target, self._is_own = runtime, target, is_own
         self._started = time.monotonic()
@@ -118,9 +120,9 @@ class Acquisition:
             current[0].remove(current[1])
             return False
         outcome = None
-        if self.attempt is not None:  # Its block will never run.
+        if self.reporter is not None and self.grant is not None:  # Its block will never run.
             outcome = {"outcome": "skipped"}
-            self.attempt.abandon()
+            self.reporter.abandon()
         return current is not None and current[0].give_up(current[1], outcome)
 
     def wake(self) -> None:
@@ -145,9 +147,8 @@ class Acquisition:
 
     def _run(self) -> Generator[Pause, None, None]:
         yield from self._acquire()
-        if self.grant is not None and self._target.overdue_after_ms is not None and not self._target.is_job:
-            self.attempt = Attempt(self.grant.session, self.grant.claim, self._target)
-            self.attempt.start(self._runtime, {})
+        if self.grant is not None and self.reporter is not None:
+            self.reporter.handle_grant(self.grant.session, self.grant.claim)
 
     def _acquire(self) -> Generator[Pause, None, None]:
         while True:
@@ -252,7 +253,8 @@ class Acquisition:
         return sent, status, body
 
     def _send(self, session: Session, fields: Json, submission: Submission) -> tuple[int, Json]:
-        newer, response = {"standby": True} if self._target.is_standby else None, None
+        standby = without_none({"standby": True, "schedule": self._target.schedule})
+        newer, response = standby if self._target.is_standby else None, None
         try:
             response = session.nodes.request_with(
                 newer, "POST", self._target.path, fields, session=session.id, submission=submission

@@ -9,9 +9,24 @@ import numbers
 import unicodedata
 import urllib.parse
 from datetime import timedelta
-from typing import Any, Iterable, Mapping, NamedTuple, SupportsFloat, TypeVar, Union, cast
+from typing import (
+    TYPE_CHECKING,
+    Any,
+    Callable,
+    Iterable,
+    Mapping,
+    NamedTuple,
+    SupportsFloat,
+    TypeVar,
+    Union,
+    cast,
+)
 
 from ._errors import Json
+
+if TYPE_CHECKING:
+    from ._reports import Reporter
+    from ._runtime import Runtime
 
 Duration = Union[float, timedelta]
 Resource = Union[str, Mapping[str, Any]]
@@ -27,9 +42,10 @@ class Target(NamedTuple):
     lock_names: frozenset[str]  # Trimmed, and without semaphores.
     is_campaign: bool = False
     is_standby: bool = False  # A long wait is expected, and raises no alert.
+    schedule: Json | None = None  # Lets a standby supersede those that wait for an earlier scheduled time.
     overdue_after_ms: int | None = None  # Set for a monitored job.
     keeps_error: bool = False
-    is_job: bool = False  # A `once` job starts its attempt itself, once it has its guard lock.
+    create_reporter: Callable[[Runtime, Target], Reporter] | None = None  # Called for each acquire.
 
     @property
     def name(self) -> str:

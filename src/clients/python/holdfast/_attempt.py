@@ -1,4 +1,4 @@
-"""One attempt under a hold: its start, its lease, and the fields that tie its report to that start."""
+"""One attempt of a job under a hold: its start, its lease and its report."""
 
 from __future__ import annotations
 
@@ -7,12 +7,14 @@ import math
 import time
 import uuid
 
-from ._arguments import Target
+from ._arguments import Target, without_none
+from ._cancellation import Cancellation
 from ._claims import Claim
 from ._concurrency import submitted_at
 from ._errors import HoldfastError, Json, expect_success
-from ._events import logger, outcome_without_grant, warn_visibly
-from ._loss import Loss
+from ._events import logger, warn_visibly
+from ._loss import RELEASED, Loss
+from ._outcomes import outcome_of
 from ._reports import start_job_seconds
 from ._runtime import Runtime
 from ._session import Session
@@ -23,56 +25,51 @@ _STEP_RENEWAL_SECONDS = 1.0  # The cluster tells a parallel step from a retry by
 
 
 class Attempt:
-    def __init__(self, session: Session, claim: Claim, target: Target) -> None:
-        self.own_fields: Json = {}  # The ID, once the cluster has confirmed the start.
-        self.error_fields: Json = {}
-        self.call_outcome: str | None = None  # Set if the cluster has not accepted the schedule.
-        self._session, self._claim, self._target = session, claim, target
-        self._id: str | None = None  # None if the cluster is older than 0.6.0.
-        self._is_monitored = self._is_abandoned = False
+    """The Reporter of a monitored `with` block. It is created on the caller's thread or task."""
+
+    _session: Session
+    _claim: Claim
+
+    def __init__(self, runtime: Runtime, target: Target) -> None:
+        self.call_outcome: str | None = None
+        self.cancellation = Cancellation()
+        self._runtime, self._target = runtime, target
+        self._id: str | None = str(uuid.uuid4())  # None if the cluster is older than 0.6.0.
+        self._is_monitored = target.overdue_after_ms is not None or target.schedule is not None
+        self._is_confirmed = self._is_abandoned = False
+        self._error_fields: Json = {}
         self._lease: Session | None = None
 
-    def start(self, runtime: Runtime, fields: Json) -> Json:
-        """Returns the response. Only a schedule needs it, so any other failure is just a warning."""
-        if self._target.overdue_after_ms is not None:
-            fields = {**fields, "overdueAfterMs": self._target.overdue_after_ms}
-        self._is_monitored = "overdueAfterMs" in fields or "schedule" in fields
+    def handle_grant(self, session: Session, claim: Claim) -> None:
+        """If the cluster does not confirm the start, the block runs unmonitored, with a warning."""
+        self._session, self._claim = session, claim
         try:
-            started = self._announce(runtime, fields)
+            status, view = self._start({})
+            if is_unsupported(status, view):
+                self._id = None
+                self._close_lease()
+                body = {"overdueAfterMs": self._target.overdue_after_ms, "step": not claim.is_own}
+                status, view = self._post("start-job", body)
+            expect_success((status, view))
         except HoldfastError as error:
-            if self._claim.loss is None and "schedule" in fields:
-                self.call_outcome = outcome_without_grant(error)
-                raise
-            if self._claim.loss is None and self._is_monitored:
+            if claim.loss is None:
                 reason = "it requires nodes of 0.5.0 or later" if error.code == "not-found" else error
                 logger.warning("The job %s runs without monitoring: %s", self._target.name, reason)
-            return {}
-        finally:
+
+    def _start(self, fields: Json) -> tuple[int, Json]:
+        """May be repeated."""
+        is_step = not self._claim.is_own
+        if is_step and self._is_monitored and self._lease is None:
+            self._lease = self._runtime.open_sibling(self._session, _STEP_RENEWAL_SECONDS)
             if self._is_abandoned:  # A cancelled task has not waited for this thread.
                 self.abandon()
-        for warning in started.get("warnings", ()):
-            warn_visibly(warning["message"])
-        return started
-
-    def _announce(self, runtime: Runtime, fields: Json) -> Json:
-        self._id, is_step = str(uuid.uuid4()), not self._claim.is_own
         body = {**fields, "attemptId": self._id, "step": is_step, "lock": self._target.name}
-        if is_step and self._is_monitored:
-            self._lease = runtime.open_sibling(self._session, _STEP_RENEWAL_SECONDS)
-        if self._lease is not None:
-            body["leaseRef"] = self._lease.ref
-        status, view = self._post("start-attempt", body)
-        if status == 200:
-            self.own_fields = {"attemptId": self._id}
-        if status != 404 and view.get("reason") != "version":
-            return expect_success((status, view))
-        self._id = None
-        self._close_lease()
-        if "overdueAfterMs" not in fields:
-            raise HoldfastError("config-conflict", "a schedule requires nodes of 0.6.0 or later")
-        return expect_success(
-            self._post("start-job", {"overdueAfterMs": fields["overdueAfterMs"], "step": is_step})
-        )
+        body.update(overdueAfterMs=self._target.overdue_after_ms, leaseRef=self._lease and self._lease.ref)
+        status, view = self._post("start-attempt", without_none(body))
+        self._is_confirmed = status == 200
+        for warning in view.get("warnings", ()):
+            warn_visibly(warning["message"])
+        return status, view
 
     def _post(self, verb: str, body: Json) -> tuple[int, Json]:
         session, path = self._session, f"/v1/claims/{self._claim.id}:{verb}"
@@ -83,11 +80,19 @@ class Attempt:
         return status, view
 
     def record_error(self, error: object) -> None:
-        if self._target.keeps_error and self.own_fields:
+        if self._target.keeps_error and self._is_confirmed:
             text = type(error).__name__
             with contextlib.suppress(Exception):  # A broken `__str__` must not prevent the release.
                 text = f"{text}: {error}"[-_ERROR_LENGTH_MAX:]
-            self.error_fields = {"error": text.encode(errors="replace").decode()}
+            self._error_fields = {"error": text.encode(errors="replace").decode()}
+
+    def outcome_after(self, error_type: object, loss: Loss | None) -> Json | None:
+        if error_type is GeneratorExit:
+            return {"outcome": "skipped"}
+        outcome = outcome_of(error_type, None if loss == RELEASED else loss)
+        if outcome["outcome"] == "succeeded" and self.cancellation.is_requested:
+            outcome, self.call_outcome = {"outcome": "terminated"}, "succeeded"
+        return {**outcome, **self._error_fields}
 
     def report(self, outcome: Json) -> None:
         """A monitored step that stays unreported is lost, so it retries while the hold is valid."""
@@ -102,7 +107,7 @@ class Attempt:
             self.abandon()
 
     def report_after_release(self, outcome: Json) -> None:
-        """For a block that has released its hold early. A second release carries the outcome."""
+        """A second release carries the outcome."""
         if not self._claim.is_own:
             self.report(outcome)
         elif self._id is not None and self._session.give_up(self._claim, outcome):
@@ -117,3 +122,8 @@ class Attempt:
         self._is_abandoned = True
         if self._lease is not None:
             self._lease.is_orphaned = True
+
+
+def is_unsupported(status: int, problem: Json) -> bool:
+    """Returns true if the cluster is too old for a start."""
+    return problem.get("reason") == "version" or (status == 404 and "missing" not in problem)

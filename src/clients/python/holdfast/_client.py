@@ -33,6 +33,7 @@ from ._arguments import (
     trim,
     without_none,
 )
+from ._attempt import Attempt
 from ._changes import ChangeSource, Holder, Leader, LeaderSource
 from ._concurrency import is_held_by_caller, run_in_thread
 from ._errors import HoldfastError, Json, lost_earlier_error, rejection_error
@@ -42,7 +43,7 @@ from ._health import Health, check_health
 from ._hold import Hold, enclosing_blocks, forget_holds, registry
 from ._lock import Lock
 from ._nodes import Nodes
-from ._once import Job, OnceResult, Schedule
+from ._once import Job, OnceResult, Schedule, identify_job, job_target
 from ._owners import Caller, current_caller
 from ._runtime import Lifecycle, Runtime, closed_error, host_label
 from ._session import Session
@@ -149,7 +150,9 @@ class Holdfast:
         check_type("latest_number", latest_number, numbers.Number, "an integer")
         fields = _claim_fields(max_hold, min_hold, lock_delay, metadata, beside)
         target = lock_target(name, shared, {**fields, "latest": latest, "latestNumber": latest_number})
-        return self._create(target.monitored(overdue_after)._replace(keeps_error=keep_error), wait, deadline)
+        if overdue_after is not None:
+            target = target.monitored(overdue_after)._replace(keeps_error=keep_error, create_reporter=Attempt)
+        return self._create(target, wait, deadline)
 
     def permits(
         self,
@@ -193,17 +196,19 @@ class Holdfast:
         An integer key is also skipped if a job with a higher number has succeeded. With a Schedule, the key
         is the last scheduled time, and the job is monitored.
         """
-        job, started = Job(key), time.monotonic()
+        identity, started = identify_job(key), time.monotonic()
         lock = self.lock(normalize("name", name), wait, max_hold=max_hold, overdue_after=overdue_after)
         _set_deadline(lock, deadline)
-        lock._state.target = job.target_from(lock._state.target)._replace(keeps_error=keep_error)
+        lock._state.target = job_target(lock._state.target, identity, keep_error)
         with lock as hold, contextlib.ExitStack() as stack:
+            job = Job(hold, identity)
             if self._name is not None:
                 hold._depend_on(stack.enter_context(self._guard(hold, lock._limits, started)))
-            if not job.is_due(hold):
+            if not job.is_due():
                 return OnceResult(False, None, hold.note)
             result = check_finished(work(hold), "Use once_async instead.")
-            job.record(hold)
+            job.check_completed()
+            job.record()
             return OnceResult(True, result, hold.note)
 
     async def once_async(
@@ -218,18 +223,22 @@ class Holdfast:
         keep_error: bool = False,
         deadline: Duration | None = None,
     ) -> OnceResult[T]:
-        job, started, workers = Job(key), time.monotonic(), self._runtime.get().workers
+        """Like `once`. From Python 3.11, work that swallows its task's cancellation raises NotRecorded."""
+        identity, started, workers = identify_job(key), time.monotonic(), self._runtime.get().workers
         lock = self.lock(normalize("name", name), wait, max_hold=max_hold, overdue_after=overdue_after)
         _set_deadline(lock, deadline)
-        lock._state.target = job.target_from(lock._state.target)._replace(keeps_error=keep_error)
+        lock._state.target = job_target(lock._state.target, identity, keep_error)
         async with TermJob() as term_job, lock as hold, contextlib.AsyncExitStack() as stack:
+            job = Job(hold, identity)
             if self._name is not None:
                 hold._depend_on(await stack.enter_async_context(self._guard(hold, lock._limits, started)))
-            if not await workers.submit(lambda: job.is_due(hold)).result():
+            if not await workers.submit(job.is_due).result():
                 return OnceResult(False, None, hold.note)
+            await asyncio.sleep(0)  # Delivers a pending cancellation before the work starts.
             hold.check()
-            result = check_finished(await term_job.run(hold, work), "Await it inside the work.")
-            await workers.submit(lambda: job.record(hold)).finish()
+            result = check_finished(await term_job.run(job, work), "Await it inside the work.")
+            job.check_completed()
+            await workers.submit(job.record).finish()
             return OnceResult(True, result, hold.note)
 
     def elect(self, name: str, lead: Callable[[Hold], T], *, value: str | None = None) -> T:

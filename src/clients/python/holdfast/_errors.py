@@ -44,7 +44,7 @@ class LockLost(HoldfastError):
 
 
 class NotRecorded(HoldfastError):
-    """A run-once job succeeded, but that was not recorded. The next caller may run it again."""
+    """A run-once job returned, but its record failed or its task was cancelled. It may run again."""
 
     __module__ = "holdfast"
 
@@ -68,12 +68,17 @@ def rejection_error(problem: Json, name: str | None = None) -> HoldfastError:
     if name is None or code not in ("locked", "wait-timeout", "superseded", "deadlock"):
         return HoldfastError(code, problem.get("detail", code), problem)
     text = f"{name} was not acquired"
-    if code == "deadlock":
+    if code == "deadlock" or (code == "superseded" and not problem.get("blockedBy")):
         text += f": {_printable(problem.get('detail', code))}"
     elif problem.get("blockedBy"):
         blocker = problem["blockedBy"][0]
         text += f": {_printable(blocker.get('label') or blocker['sessionRef'])} has it"
     return NotAcquired(code, text, problem)
+
+
+def has_unknown_field(problem: Json) -> bool:
+    """Returns true if a node has rejected a field that is newer than its release."""
+    return any(each.get("unknown") for each in problem.get("errors", ()))
 
 
 def expect_success(response: tuple[int, Json]) -> Json:

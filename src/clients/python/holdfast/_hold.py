@@ -15,7 +15,6 @@ from typing import TYPE_CHECKING, Any, Callable, Literal, NamedTuple, Protocol, 
 
 from ._acquire import Grant
 from ._arguments import Target, normalize, resource_name, trim
-from ._attempt import Attempt
 from ._clock import now
 from ._concurrency import AwaitableEvent
 from ._errors import Json, expect_success, lost_error
@@ -25,7 +24,7 @@ from ._loss import CLOSED, NOT_ACQUIRED, RELEASED, Loss
 from ._outcomes import has_term_failed, outcome_of
 from ._owners import Caller, Owner, Registry, current_caller, identify
 from ._pairing import Pair, PairedExit, pair_for
-from ._reports import delivery_of
+from ._reports import Reporter, delivery_of
 from ._runtime import Lifecycle, Runtime
 from ._session import Session
 
@@ -84,8 +83,8 @@ class Hold:
         self._permits_owner: str | None = None  # For permits that one process of a named holder has.
         self._guard: Hold | None = None  # Another hold on which this one depends.
         self._dependent: Hold | None = None
-        self._attempt: Attempt | None = None
-        self._is_skipped = False
+        self._reporter: Reporter | None = None
+        self._writes: set[threading.Event] = set()  # One for each pending note write.
         self._outcome: Json | None = None
         self._revision = 0
         self._waited = self._granted_at = 0.0
@@ -97,7 +96,6 @@ class Hold:
         self._is_asked_to_stop = False  # Whether a shutdown has set `lost`.
         self._jobs: set[object] = set()  # The jobs that delay the stop of this term.
         self._cancelled_leader: object = None  # This term's task, once a loss or a shutdown has cancelled it.
-        self._interruption: Loss | None = None  # Set if this job was cancelled together with its term.
         self._call_started: float | None = None  # None unless the call has yet to report its outcome.
         self._is_closing = False  # Whether its holder has called `shutdown`, which must not wait for it.
         self._frame: object = None  # Identifies the frame of the outermost `with` statement.
@@ -158,12 +156,10 @@ class Hold:
 
     def write(self, text: str, name: str | None = None) -> None:
         """Writes the note that the next holder gets, or removes it. `name` selects one of several locks."""
-        if not isinstance(text, str):
-            raise TypeError(f"text must be a string, not {type(text).__name__}")
-        expect_success(self._write_note(text, name, {}))
+        self._begin_write(text, name)()
 
     async def write_async(self, text: str, name: str | None = None) -> None:
-        await self._state.runtime.get().workers.submit(lambda: self.write(text, name)).result()
+        await self._state.runtime.get().workers.submit(self._begin_write(text, name)).result()
 
     def signed_sequencer(self, name: str | None = None) -> str:
         """Returns the sequencer signed by a secured cluster. `name` selects one of several resources."""
@@ -226,15 +222,15 @@ class Hold:
             return self._blocks == 0
 
     def _record_error(self, error: object) -> None:
-        if self._attempt is not None:
-            self._attempt.record_error(error)
+        if self._reporter is not None:
+            self._reporter.record_error(error)
 
     def _late_report(self) -> Callable[[], None] | None:
         """Returns what ends the attempt of a block that has released its hold early."""
-        attempt, outcome = self._attempt, self._outcome
-        if attempt is None or outcome is None or not self._is_left:
+        reporter, outcome = self._reporter, self._outcome
+        if reporter is None or outcome is None or not self._is_left:
             return None
-        return lambda: attempt.report_after_release(outcome)
+        return lambda: reporter.report_after_release(outcome)
 
     def _exit(self, hold: Hold | None, error_type: object) -> None:
         self._state.leave_block(hold or (None if self._is_left else self), error_type)
@@ -288,18 +284,36 @@ class Hold:
             self.check()
         return status, view
 
-    def _write_note(self, text: str, name: str | None, conditions: Json) -> tuple[int, Json]:
-        key = self._note_key(name)
+    def _begin_write(self, text: str, name: str | None) -> Callable[[], None]:
+        """Returns the function that sends the write, which counts as pending until that has returned."""
+        if not isinstance(text, str):
+            raise TypeError(f"text must be a string, not {type(text).__name__}")
+        key, done = self._note_key(name), threading.Event()
+        self._writes.add(done)
+
+        def send() -> None:
+            try:
+                self._write_note(text, key)
+            finally:
+                self._writes.discard(done)
+                done.set()
+
+        return send
+
+    def _write_note(self, text: str, key: str) -> None:
         while True:
             # `seen` keeps a delayed duplicate from overwriting a later write.
-            status, view = self._post(
-                "note", {**conditions, "note": text, "lock": key, "seen": self._revision}
-            )
+            status, view = self._post("note", {"note": text, "lock": key, "seen": self._revision})
             self._revision = max(self._revision, view.get("claim", view).get("revision", 0))
-            if status == 200:
-                self.notes[key] = text
             if view.get("code") != "note-conflict":  # A conflict means that another write came first.
-                return status, view
+                break
+        expect_success((status, view))
+        self.notes[key] = text
+
+    def _wait_for_writes(self) -> None:
+        for done in list(self._writes):
+            while not done.wait(0.2):
+                self.check()
 
     def _note_key(self, name: str | None) -> str:
         names = self._state.target.names if name is None else [normalize("name", name)]
@@ -357,17 +371,14 @@ class Hold:
 
     def _outcome_after(self, error_type: object) -> Json | None:
         """Returns what the end of the hold's outermost `with` block reports, if anything."""
+        if self._reporter is not None:
+            return self._reporter.outcome_after(error_type, self._loss())
         if self._state.is_guard or error_type is GeneratorExit:
-            return None if self._attempt is None else {"outcome": "skipped"}
-        loss = self._loss() or self._interruption
-        if loss == RELEASED and self._attempt is not None:
-            loss = None
+            return None
+        loss = self._loss()
         if self._state.target.is_campaign:
             return {"outcome": "failed"} if has_term_failed(error_type, loss, self.lost.is_set()) else None
-        outcome = outcome_of(error_type, loss, is_job=self.job_key is not None, is_skipped=self._is_skipped)
-        if self._attempt is not None:
-            outcome.update(self._attempt.error_fields)
-        return outcome if self.job_key is None else {**outcome, "jobKey": self.job_key}
+        return outcome_of(error_type, loss)
 
     def _stop(self) -> Release | None:
         """Ends the hold in this process, without blocking. Returns None if that has already happened."""
@@ -378,8 +389,6 @@ class Hold:
             self._is_left, loss, self._why = True, self._why, self._why or RELEASED
         self._state.last = self
         runtime, claim, outcome = self._state.runtime.get(), self._grant.claim, self._outcome
-        if self._state.target.is_job and self._session.name is not None and self._guard is None:
-            outcome = None  # Without its guard lock, the job has made no attempt.
         runtime.releasing[self] = current_caller()
         is_monitored = self._state.target.overdue_after_ms is not None
         # No release is sent for a named holder's lock. After `close`, the session's end may overtake it.
@@ -500,8 +509,8 @@ class Release:
         hold = self._hold
         runtime = hold._state.runtime.get()
         try:
-            if self._outcome is not None and hold._attempt is not None:
-                hold._attempt.report(self._outcome)
+            if self._outcome is not None and hold._reporter is not None:
+                hold._reporter.report(self._outcome)
             elif self._outcome is not None:
                 hold._session.report(hold._claim, self._outcome)
             if self._is_needed and self._loss is None:
@@ -528,11 +537,10 @@ class Release:
         self._hold._report_end(self._loss)
         if self._loss is not None:
             self._hold._report_call("lost")
-        elif self._hold._attempt is not None and self._hold._attempt.call_outcome is not None:
-            self._hold._report_call(self._hold._attempt.call_outcome)
+        elif self._hold._reporter is not None and self._hold._reporter.call_outcome is not None:
+            self._hold._report_call(self._hold._reporter.call_outcome)
         else:  # A block that releases its hold early has no outcome yet.
-            outcome = (self._hold._outcome or {}).get("outcome", "acquired")
-            self._hold._report_call(outcome if self._hold._interruption is None else "failed")
+            self._hold._report_call((self._hold._outcome or {}).get("outcome", "acquired"))
         # An exception from the `with` block is more useful than the loss.
         if self._loss is not None and error_type is None:
             raise lost_error(self._hold.name, self._loss.message)

@@ -344,7 +344,7 @@ class _Call:
         except IndexError:
             raise closed_error() from None
         assert self.acquisition.grant is not None
-        self._hold._attempt = self.acquisition.attempt
+        self._hold._reporter = self.acquisition.reporter
         if self._pair is not None:
             self._hold._begin_block(self._pair, self._frame)
         self._hold._begin(self.acquisition.grant, time.monotonic() - self._started)

@@ -17,7 +17,7 @@ from ._concurrency import submitted_at
 from ._credentials import Credentials
 from ._discovery import DISCOVERY, Discovery
 from ._endpoints import Endpoints, list_endpoints, origin_of
-from ._errors import HoldfastError, Json, Unavailable
+from ._errors import HoldfastError, Json, Unavailable, has_unknown_field
 from ._failover import FailoverWatch
 from ._fork import PerProcess
 from ._http import Request
@@ -180,7 +180,7 @@ class SessionNodes:
         """Adds fields that nodes before 0.5.0 reject. A newer follower may proxy to an older leader."""
         if newer and self.cluster.is_reported:
             response = self.request(method, path, {**(body or {}), **newer}, **options)
-            if response[0] != 422:
+            if not has_unknown_field(response[1]):
                 return response
         return self.request(method, path, body, **options)
 

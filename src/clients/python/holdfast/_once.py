@@ -1,33 +1,40 @@
 """Run-once jobs, with the rules of `holdfast run --once` and `--newer`.
 
-A lock's note records that a job has succeeded. If the job fails or its process crashes, the next caller
-runs it again. The caller needs exclusive use of the hold from the check until the record.
+The cluster decides whether a job is due, and records its success. If the job fails or its process crashes,
+the next caller runs it again. The caller needs exclusive use of the hold from the start until the record.
 """
 
 from __future__ import annotations
 
+import contextlib
 import dataclasses
+import datetime
 import math
+import sys
 import time
 from typing import Generic, TypeVar
 
-from ._arguments import Duration, Target, check_type, lock_path, milliseconds, without_none
-from ._attempt import Attempt
+from ._arguments import Duration, Target, check_type, milliseconds, resource_name, without_none
+from ._attempt import Attempt, is_unsupported
 from ._concurrency import submitted_at
-from ._errors import HoldfastError, Json, NotRecorded, expect_success
+from ._errors import HoldfastError, Json, NotRecorded, expect_success, has_unknown_field, rejection_error
+from ._events import outcome_without_grant
 from ._hold import Hold
+from ._loss import RELEASED, Loss
+from ._outcomes import outcome_of
 
 T = TypeVar("T")
 
 _NUMBER_MAX = 2**53 - 1
 _RETRY_SECONDS = 0.2
+_UNSUPPORTED_SECONDS = 5.0  # A new cluster raises its version moments after it has started.
 
 
 @dataclasses.dataclass(frozen=True)
 class OnceResult(Generic[T]):
     ran: bool
     result: T | None  # What the work returned, if it ran.
-    note: str  # The key of the last successful job, or the highest number of any.
+    note: str  # The lock's note. With an integer key, that is the highest number of any successful job.
 
 
 @dataclasses.dataclass(frozen=True)
@@ -42,136 +49,136 @@ class Schedule:
     def _starting_now(self) -> Json:
         check_type("expression", self.expression, str, "a string")
         check_type("time_zone", self.time_zone, str, "a string")
-        fields = {"expression": self.expression, "timeZone": self.time_zone, "rerun": bool(self.rerun)}
-        due_within = milliseconds("due_within", self.due_within)
-        return without_none({**fields, "dueWithinMs": due_within, "startedAtMs": int(time.time() * 1000)})
+        fields: Json = {"expression": self.expression, "timeZone": self.time_zone, "rerun": bool(self.rerun)}
+        now, due_within = time.time(), milliseconds("due_within", self.due_within)
+        fields.update(startedAtMs=int(now * 1000), utcOffsetSeconds=_utc_offset_of(self.time_zone, now))
+        return without_none({**fields, "dueWithinMs": due_within})
 
 
-class Job:
-    def __init__(self, key: str | int | Schedule) -> None:
-        if isinstance(key, bool) or not isinstance(key, (str, int, Schedule)):
-            raise TypeError(f"key must be a string or an integer, not {type(key).__name__}")
-        if key == "" or (isinstance(key, int) and not 0 <= key <= _NUMBER_MAX):
-            raise ValueError("key must be a non-empty string, or an integer from 0 to 2**53 - 1")
-        self._schedule = key._starting_now() if isinstance(key, Schedule) else None
-        self._note = "" if self._schedule else str(key)
-        self._attempt_fields: Json = {}
-        self._number = key if isinstance(key, int) else None
+def _utc_offset_of(time_zone: str, now: float) -> int | None:
+    """The leader rejects a run if its own rules give another offset. Returns None if this host has none."""
+    if sys.version_info >= (3, 9):
+        import zoneinfo
 
-    def target_from(self, target: Target) -> Target:
-        """The spare instances of a monitored job wait as standbys."""
-        is_scheduled, has_deadline = self._schedule is not None, target.overdue_after_ms is not None
-        if is_scheduled and has_deadline:
-            raise ValueError("with a Schedule, use due_within instead of overdue_after")
-        return target._replace(is_job=True, is_standby=is_scheduled or has_deadline)
+        with contextlib.suppress(Exception):  # The leader also rejects an invalid name.
+            offset = datetime.datetime.fromtimestamp(now, zoneinfo.ZoneInfo(time_zone.strip())).utcoffset()
+            return None if offset is None else int(offset.total_seconds())
+    return None
 
-    def is_due(self, hold: Hold) -> bool:
-        """If the job is due, also reserves the space to record its success."""
-        started = self._start(hold)
-        if self._schedule is None:
-            is_due = self._check(hold)
-        else:
-            hold.check()
-            is_due, self._note = bool(started["due"]), started["jobKey"]
-            hold.notes[hold._note_key(None)] = started["note"]
-        hold.job_key, hold._is_skipped = self._note, not is_due
-        return is_due
 
-    def _start(self, hold: Hold) -> Json:
-        """Announces a monitored job, or a named holder's step."""
-        grant, target = hold._grant, hold._state.target
-        assert grant is not None
-        if grant.claim.is_own and self._schedule is None and target.overdue_after_ms is None:
-            return {}
-        attempt = hold._attempt = Attempt(grant.session, grant.claim, target)
-        hold.check()  # A cancelled task may have left the block already.
-        fields: Json = {"schedule": self._schedule} if self._schedule else {"jobKey": self._note}
-        started = attempt.start(hold._state.runtime.get(), fields)
-        self._attempt_fields = attempt.own_fields
-        return started
+def identify_job(key: str | int | Schedule) -> Json:
+    """Returns the field of a start that identifies the job."""
+    if isinstance(key, Schedule):
+        return {"schedule": key._starting_now()}
+    if isinstance(key, bool) or not isinstance(key, (str, int)):
+        raise TypeError(f"key must be a string or an integer, not {type(key).__name__}")
+    if key == "" or (isinstance(key, int) and not 0 <= key <= _NUMBER_MAX):
+        raise ValueError("key must be a non-empty string, or an integer from 0 to 2**53 - 1")
+    return {"jobKey" if isinstance(key, str) else "jobNumber": key}
 
-    def _check(self, hold: Hold) -> bool:
-        # The note comes first, so that a finished job is skipped even if no space is left.
-        if self._is_covered_by(hold, _current_note(hold)):
-            return False
-        body = {"lock": hold._note_key(None), "note": self._note, "once": self._number is None}
-        reservation = expect_success(hold._post("reserve-note", body))
-        if reservation["done"] or self._is_covered_by(hold, reservation["note"]):
-            return False
-        hold.check()
-        return True
 
-    def record(self, hold: Hold) -> None:
+def job_target(target: Target, identity: Json, keeps_error: bool) -> Target:
+    """Every host of a monitored job waits as a standby. The job starts only once it has its guard lock."""
+    schedule, has_deadline = identity.get("schedule"), target.overdue_after_ms is not None
+    if schedule is not None and has_deadline:
+        raise ValueError("with a Schedule, use due_within instead of overdue_after")
+    target = target._replace(is_standby=schedule is not None or has_deadline, schedule=schedule)
+    return target._replace(keeps_error=keeps_error, create_reporter=None)
+
+
+class Job(Attempt):
+    """One call of `once` under its hold, whose Reporter it becomes."""
+
+    def __init__(self, hold: Hold, identity: Json) -> None:
+        super().__init__(hold._state.runtime.get(), hold._state.target)
+        assert hold._grant is not None
+        self.hold, hold._reporter = hold, self
+        self.interruption: Loss | None = None  # Set if the job was cancelled together with its term.
+        self._session, self._claim = hold._grant.session, hold._grant.claim
+        self._fields: Json = {**identity, "once": True}  # For the start, and then for the record.
+        self._is_skipped = self._is_cancelled = False
+
+    def is_due(self) -> bool:
+        """Starts the attempt. If the job is due, the cluster reserves the space to record its success."""
+        try:
+            started = self._start_when_supported()
+        except HoldfastError as error:
+            self.call_outcome = outcome_without_grant(error)
+            self._is_skipped = error.code == "superseded"
+            raise
+        if self._fields.pop("schedule", None):
+            self._fields["jobKey"] = started["jobKey"]
+        self.hold.job_key = str(self._fields.get("jobKey", self._fields.get("jobNumber")))
+        # The note in the grant may be stale, because a named holder's processes share the hold.
+        self.hold.notes[self.hold._note_key(None)] = started["note"]
+        self._is_skipped = not started["due"]
+        return not self._is_skipped
+
+    def _start_when_supported(self) -> Json:
+        until = time.monotonic() + _UNSUPPORTED_SECONDS
+        while True:
+            self.hold.check()  # A cancelled task may have left the block already.
+            status, view = self._start(self._fields)
+            self.hold.check()
+            if status == 200:
+                return view
+            if not (is_unsupported(status, view) or has_unknown_field(view)):
+                raise rejection_error(view, self.hold.name)
+            if time.monotonic() >= until:
+                text = "This job requires nodes of 0.9.0 or later. Upgrade every member."
+                raise rejection_error({"code": "config-conflict", "reason": "version", "detail": text})
+            self.hold.lost.wait(_RETRY_SECONDS)
+
+    def check_completed(self) -> None:
+        """Raises if the work, which has returned, may have stopped halfway. Does not block."""
+        self.hold.check()
+        if self.cancellation.is_requested:
+            self._is_cancelled, self.call_outcome = True, "failed"
+            text = f"the job under {self.hold.name} may run again because it was not recorded: its task was"
+            text += " cancelled. Work that absorbs a cancellation and finishes must call uncancel()"
+            raise NotRecorded("not-recorded", text)
+
+    def record(self) -> None:
         """Retries while the hold is valid, because the next holder would otherwise repeat the job."""
-        hold.check()
+        hold, key = self.hold, self.hold._note_key(None)
+        body = {**self._fields, "outcome": "succeeded", "attemptId": self._id, "lock": key}
         while True:
             submitted_at.set(math.inf)  # An earlier timeout must not fail the retry.
             try:
-                return self._record(hold)
+                hold._wait_for_writes()
+                view = expect_success(hold._post("report", body))
+                break
             except HoldfastError as error:
                 # A rejected token may be replaced. If it is not, renewals fail too, which ends the hold.
                 if error.code not in ("unavailable", "unauthenticated"):
-                    if hold._session.is_over and hold._session.name is None:
-                        hold._session.unrecorded[hold._claim] = lambda: self._record_late(hold)
+                    if self._session.is_over and self._session.name is None:
+                        self._session.before_late_release[self._claim.id] = lambda: self._record_late(body)
                     text = (
                         f"the job under {hold.name} succeeded, but may run again because it was not recorded"
                     )
                     raise NotRecorded("not-recorded", f"{text}: {error}", error.problem) from error
             hold.lost.wait(_RETRY_SECONDS)
+        for each in view["resources"]:
+            if resource_name(each) == key and "note" in each:  # A number has become the note.
+                hold.notes[key] = each["note"]
+        self._close_lease()
 
-    def _record(self, hold: Hold) -> None:
-        if self._number is None:
-            expect_success(hold._write_note(self._note, None, {"once": True, **self._attempt_fields}))
-            return
-        while True:
-            hold.check()
-            # The work may have recorded a higher number. Rewriting it still verifies that the lock is held.
-            current = _current_note(hold)
-            response = hold._write_note(
-                self._note_after(current), None, {"replaces": current, **self._attempt_fields}
-            )
-            if response[1].get("code") != "note-changed":
-                expect_success(response)
-                return
-
-    def _record_late(self, hold: Hold) -> Json | None:
+    def _record_late(self, body: Json) -> Json | None:
         """Records after a lapse. The cluster accepts that only if the hold has never ended."""
-        session, key = hold._session, hold._note_key(None)
-        body: Json = {"lock": key, "note": self._note, "once": self._number is None, "seen": hold._revision}
-        body.update(self._attempt_fields)
-        while True:
-            if self._number is not None:
-                status, view = session.nodes.request("GET", lock_path(key))
-                if status != 200:
-                    return None
-                current = view.get("note", "")
-                body.update(note=self._note_after(current), replaces=current)
-            status, view = session.nodes.request("POST", f"/v1/claims/{hold._claim}:note", body, session.id)
-            if view.get("code") == "note-conflict":
-                body["seen"] = view["claim"]["revision"]
-            elif view.get("code") != "note-changed":
-                return {"outcome": "succeeded", "jobKey": self._note} if status == 200 else None
+        session = self._session
+        status, _ = session.nodes.request("POST", f"/v1/claims/{self._claim.id}:report", body, session.id)
+        return {"outcome": "succeeded", "jobKey": self.hold.job_key} if status == 200 else None
 
-    def _note_after(self, current: str) -> str:
-        return current if (_parse_number(current) or 0) > (self._number or 0) else self._note
-
-    def _is_covered_by(self, hold: Hold, note: str) -> bool:
-        # Only the cluster can tell a recorded key from a progress note with the same text.
-        if self._number is None or note == "":
-            return False
-        number = _parse_number(note)
-        if number is None:
-            text = f'The note on {hold.name} is {note!r}, which is not a number. Remove it with write("").'
-            raise HoldfastError("invalid", text)
-        return number >= self._number
-
-
-def _parse_number(note: str) -> int | None:
-    return int(note) if note.isascii() and note.isdigit() and int(note) <= _NUMBER_MAX else None
-
-
-def _current_note(hold: Hold) -> str:
-    """The note in the grant may be stale, because a named holder's processes share the hold."""
-    key = hold._note_key(None)
-    hold.notes[key] = expect_success(hold._session.nodes.request("GET", lock_path(key))).get("note", "")
-    return hold.notes[key]
+    def outcome_after(self, error_type: object, loss: Loss | None) -> Json | None:
+        lacks_guard = self._session.name is not None and self.hold._guard is None
+        if lacks_guard or self.interruption is not None:
+            self.call_outcome = "failed"
+        if lacks_guard:  # There is no attempt to report.
+            return None
+        if error_type is GeneratorExit:
+            return super().outcome_after(error_type, loss)
+        loss = (None if loss == RELEASED else loss) or self.interruption
+        outcome = outcome_of(error_type, loss, is_job=True, is_skipped=self._is_skipped)
+        if self._is_cancelled and loss is None:
+            outcome = {"outcome": "terminated"}
+        return without_none({**outcome, **self._error_fields, "jobKey": self.hold.job_key})

@@ -16,7 +16,9 @@ class SignalExit(SystemExit):
     """Stands for `sys.exit(0)` in a signal handler, which leaves the interrupted work unfinished."""
 
 
-def outcome_of(error_type: object, loss: Loss | None, *, is_job: bool, is_skipped: bool) -> Json:
+def outcome_of(
+    error_type: object, loss: Loss | None, *, is_job: bool = False, is_skipped: bool = False
+) -> Json:
     """A `once` job has been recorded exactly if it was due and has raised nothing."""
     if is_skipped:
         return {"outcome": "skipped"}

@@ -16,7 +16,7 @@ OPEN_TRIES_MAX = 3  # A request's tries in flight. Two of five nodes may hang.
 # Lists are excluded, because they can be slow at a healthy node.
 _SINGLE_READ = r"/v1/(cluster$|(claims|sessions|locks|semaphores)/)"
 _ACQUIRE_ROUTE = r"/v1/(claims|(locks|semaphores)/.+:acquire)$"
-_CLAIM_ROUTE = r"/v1/claims/([^:]+)(:(note|reserve-note|report|sign))?$"
+_CLAIM_ROUTE = r"/v1/claims/([^:]+)(:(note|start-attempt|report|sign))?$"
 _SESSION_ROUTE = r"/v1/sessions/([^:]+)(:keepalive)?$"
 _NUMBERED_ID = r"[0-9a-f]{16}_\d+$"
 

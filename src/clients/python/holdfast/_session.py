@@ -63,8 +63,8 @@ class Session:
         # Claims whose release the cluster has not confirmed, each with its outcome.
         self._unreleased: dict[str, Json | None] = {}
         self.releasing_holds: set[str] = set()  # Those of them that a shutdown waits for.
-        # Success records that precede a release, by claim ID. Each returns the new outcome if it was written.
-        self.unrecorded: dict[str, Callable[[], Json | None]] = {}
+        # Hooks that precede a release after a lapse, by claim ID. Each may return a new outcome.
+        self.before_late_release: dict[str, Callable[[], Json | None]] = {}
         self._is_retrying = self._is_closed = False
         self._ended: dict[str, Loss] = {}  # Like `revokes`, from the last renewal, by claim ID.
         self.revokes: dict[str, tuple[float, str]] = {}
@@ -205,7 +205,7 @@ class Session:
     def release(self, claim_id: str, timeout: float | None = None) -> tuple[int, Json] | None:
         """Returns the response, or None if no node confirmed the claim's end."""
         try:
-            self._record_pending(claim_id)
+            self._run_hook(claim_id)
             response = self.nodes.request_with(
                 self._unreleased.get(claim_id),
                 "DELETE",
@@ -231,11 +231,11 @@ class Session:
         if self._is_closed and self.name is None and claim_id in self._unreleased:
             self.release(claim_id, 2)
 
-    def _record_pending(self, claim_id: str) -> None:
-        record = self.unrecorded.get(claim_id)
-        if record is not None:
-            self._unreleased[claim_id] = record() or self._unreleased.get(claim_id)
-            self.unrecorded.pop(claim_id, None)
+    def _run_hook(self, claim_id: str) -> None:
+        hook = self.before_late_release.get(claim_id)
+        if hook is not None:
+            self._unreleased[claim_id] = hook() or self._unreleased.get(claim_id)
+            self.before_late_release.pop(claim_id, None)
 
     def report(self, claim_id: str, outcome: Json) -> bool:
         """Reports on a hold that is not released. Returns false if a retry could help."""

@@ -37,7 +37,17 @@ from scenario import (
     wait_for_queue,
 )
 
-from holdfast import Holdfast, HoldfastError, Leader, LockLost, NotAcquired, _clock, _http, testing
+from holdfast import (
+    Holdfast,
+    HoldfastError,
+    Leader,
+    LockLost,
+    NotAcquired,
+    NotRecorded,
+    _clock,
+    _http,
+    testing,
+)
 from holdfast.fencing import FenceError, FenceGuard
 
 
@@ -378,8 +388,39 @@ async def test_once():
         h.once(A, "wed", lambda _: 1 / 0)
     assert (await h.once_async(A, "wed", lambda _: asyncio.sleep(0, 7))).result == 7
     assert [h.once(B, number, id).note for number in (5, 3, 6)] == ["5", "5", "6"]
-    with raises(HoldfastError, "not a number"):
+    assert h.once(A, "thu", lambda hold: hold.write("row 7")).note == "row 7"
+    with raises(HoldfastError, "invalid"):
         h.once(A, 1, id)
+
+
+async def test_once_async_discounts_other_cancellations():
+    """records a job that runs during its task's cleanup, or that survives a timeout or a failed subtask"""
+    if sys.version_info < (3, 11):
+        return
+
+    async def fail():
+        raise KeyError
+
+    async def work(_):
+        with raises(TimeoutError):
+            async with asyncio.timeout(0):
+                await asyncio.Event().wait()
+        with raises(Exception):
+            async with asyncio.TaskGroup() as group:
+                group.create_task(fail())
+
+    async def swallow_cancellation(_):
+        asyncio.current_task().cancel()
+        with raises(asyncio.CancelledError):
+            await asyncio.sleep(0)
+
+    async def work_until_cancelled(hold):
+        await work(hold)
+        await swallow_cancellation(hold)
+
+    with raises(NotRecorded):
+        await h.once_async(A, "k", work_until_cancelled)
+    assert [(await h.once_async(A, "k", work)).ran for _ in range(2)] == [True, False]
 
 
 def test_named_once():

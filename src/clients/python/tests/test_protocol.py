@@ -1,12 +1,14 @@
 """Tests orders of events that a real cluster produces only by chance, against a scripted node."""
 
+import asyncio
 import contextlib
+import sys
 import threading
 
 import pytest
 from mock_nodes import MockNode, until
 
-from holdfast import Holdfast, LockLost, _session
+from holdfast import Holdfast, LockLost, OnceResult, Schedule, _session
 
 pytestmark = pytest.mark.pure
 
@@ -116,17 +118,33 @@ def test_retries_a_rejected_release(node, client, status):
     until(lambda: not responses)
 
 
-@pytest.mark.parametrize(("number", "is_due"), [(6, False), (7, False), (8, True)])
-def test_runs_only_a_higher_number(node, client, number, is_due):
-    node.script = lambda _: {"note": "7", "done": False}
-    assert client.once("a", number, lambda _: None).ran == is_due
+@pytest.mark.parametrize(("zone", "offset"), [("Asia/Kolkata", 19_800), ("Mars/Olympus", None)])
+def test_sends_the_offset_of_a_known_zone(node, client, zone, offset):
+    requests = record(node, lambda _: {"due": False, "jobKey": "k", "note": "7"})
+    assert client.once("a", Schedule("@daily", zone), print) == OnceResult(False, None, "7")
+    [start] = [body for _, path, body in requests if path.endswith(":start-attempt")]
+    assert start["schedule"].get("utcOffsetSeconds") == (offset if sys.version_info >= (3, 9) else None)
 
 
-def test_never_lowers_a_recorded_number(node, client):
-    fields = {"note": "7", "done": False}
-    requests = record(node, lambda _: fields)
-    client.once("a", 8, lambda _: fields.update(note="9"))
-    assert [body["note"] for _, path, body in requests if path.endswith(":note")] == ["9"]
+def test_records_a_job_after_its_pending_write(node, client):
+    is_recorded, order, tasks = threading.Event(), [], []
+
+    def respond(request):
+        verb = request.path.partition(":")[2]
+        if verb == "note":
+            is_recorded.wait(0.3)
+        if verb in ("note", "report"):
+            order.append(verb)
+            is_recorded.set()
+        return {"due": True, "note": ""}
+
+    async def work(hold):
+        tasks.append(asyncio.ensure_future(hold.write_async("row 7")))
+        await asyncio.sleep(0)
+
+    node.script = respond
+    assert asyncio.run(client.once_async("a", "k", work)).ran
+    assert order == ["note", "report"]
 
 
 def test_releases_a_grant_that_an_interrupted_caller_never_received(node):

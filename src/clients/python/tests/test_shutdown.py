@@ -51,7 +51,7 @@ def test_shutdown_in_signal_handler():
             pass
 
     assert h.once(A, "monday", work).ran
-    assert (results, view(A)["note"]) == ([True], "monday")
+    assert (results, other.once(A, "monday", id).ran) == ([True], False)
     until(lambda: h._session is None)
 
 
@@ -221,7 +221,7 @@ async def test_unlimited_shutdown_interrupts_only_the_leaders_own_job_before_pyt
     with contextlib.suppress(HoldfastError):
         await h.elect_async(PREFIX + "leader", lead)
     assert await h.shutdown_async(None)
-    assert [view(name).get("note", "") for name in (A, B)] == ["k", ""]
+    assert [other.once(name, "k", lambda _: None).ran for name in (A, B)] == [False, True]
 
 
 async def test_child_task_that_swallows_its_cancellation_stays_due_before_python_3_11():
@@ -279,7 +279,7 @@ async def test_leaders_job_gets_the_outcomes_of_its_subtasks_before_python_3_11(
         assert await asyncio.gather(asyncio.sleep(0, 1), asyncio.sleep(0, 2)) == [1, 2]
 
     assert (await h.elect_async(B, lambda _: h.once_async(A, "k", work))).ran
-    assert view(A)["note"] == "k"
+    assert not other.once(A, "k", lambda _: None).ran
 
 
 if __name__ == "__main__":
