@@ -1,7 +1,6 @@
 // A Spring job that is scheduled on every instance, and sends each day's invoices once.
 import com.example.holdfast.Hold;
 import com.example.holdfast.Holdfast;
-import com.example.holdfast.Job;
 import com.example.holdfast.LockRequest;
 import com.example.holdfast.Names;
 import java.io.IOException;
@@ -40,7 +39,7 @@ class Billing {
   void run() throws IOException, InterruptedException {
     String day = call("GET", "day");
     if (!day.isEmpty()) {
-      holdfast.once(LockRequest.of("invoices"), day, Job.failIfInterrupted(job -> sendInvoices(day, job)));
+      holdfast.once(LockRequest.of("invoices"), day, job -> sendInvoices(day, job));
     }
   }
 

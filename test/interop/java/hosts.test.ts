@@ -48,7 +48,10 @@ describe.skipIf(skipReason !== undefined)("the Java client in a host", () => {
 
     expect((await app.ended).stdout).toContain("stopping as [billing");
     const lock = await fetch(`${cluster.urls[0]}/v1/locks/nightly-report`);
-    expect(await lock.json()).toMatchObject({ state: "free", note: expect.stringMatching(/^\d{4}-/) });
+    expect(await lock.json()).toMatchObject({ state: "free" });
+    const history = await fetch(`${cluster.urls[0]}/v1/history?name=nightly-report`);
+    const recorded = { outcome: "succeeded", jobKey: expect.stringMatching(/^\d{4}-/) };
+    expect(await history.json()).toMatchObject({ items: [recorded] });
   }, 60_000);
 
   it("lets Tomcat collect the class loader of an undeployed application", async () => {

@@ -43,6 +43,7 @@ final class SpringApp {
       }
     }).join();
     System.out.println("stopping as " + holders());
+    Thread.interrupted(); // The job has finished, although Spring has interrupted it.
   }
 
   /** Reads on another thread, because Spring interrupts the job's. */

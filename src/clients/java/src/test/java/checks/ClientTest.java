@@ -323,11 +323,12 @@ public final class ClientTest extends WithCluster {
   }
 
   @Test
-  public void aJobThatEndsWithAPendingInterruptIsStillRecorded() throws Exception {
+  public void aJobThatEndsWithAPendingInterruptKeepsItAndStaysDue() throws Exception {
     LockRequest request = LockRequest.of(uniqueName());
-    expect(true, client.once(request, "monday", hold -> Thread.currentThread().interrupt()));
+    Job<RuntimeException> job = hold -> Thread.currentThread().interrupt();
+    expectThrows(NotRecordedException.class, () -> client.once(request, "monday", job));
     expect(true, Thread.interrupted());
-    expect(false, client.once(request, "monday", hold -> {}));
+    expect(true, client.once(request, "monday", hold -> {}));
   }
 
   @Test

@@ -166,12 +166,12 @@ public final class CloseTest extends WithCluster {
   }
 
   @Test
-  public void aJobThatTheApplicationInterruptsIsRecordedUnlessItOptsOut() throws Exception {
+  @SuppressWarnings("deprecation")
+  public void failIfInterruptedThrowsInPlaceOfTheInterruptStatus() throws Exception {
     LockRequest request = LockRequest.of(uniqueName());
     Job<RuntimeException> job = hold -> Thread.currentThread().interrupt();
     expectThrows(InterruptedException.class, () -> client.once(request, "k", Job.failIfInterrupted(job)));
-    expect(List.of(true, true), List.of(client.once(request, "k", job), Thread.interrupted()));
-    expect(false, client.once(request, "k", job));
+    expect(List.of(false, true), List.of(Thread.interrupted(), client.once(request, "k", hold -> {})));
   }
 
   /** Returns once the client is draining. */

@@ -52,7 +52,7 @@ public final class MonitoredJobTest extends WithCluster {
     });
     try {
       client.onceScheduled(request, Schedule.of("7 3 * * *", ZoneOffset.UTC), hold -> {});
-      client.onceScheduled(request, Schedule.of("17 3 * * *", ZoneOffset.UTC), hold -> {});
+      client.onceScheduled(request, Schedule.of("17 3 * * *", ZoneOffset.UTC).rerun(), hold -> {});
       assertTrue(warned.await(15, TimeUnit.SECONDS));
     } finally {
       logger.setFilter(null);

@@ -8,6 +8,10 @@ import com.example.holdfast.Hold;
 import com.example.holdfast.Holdfast;
 import com.example.holdfast.LockLostException;
 import com.example.holdfast.LockRequest;
+import com.example.holdfast.Schedule;
+import java.time.Duration;
+import java.time.ZoneId;
+import java.time.zone.ZoneRulesProvider;
 import java.util.List;
 import java.util.Queue;
 import java.util.concurrent.CompletableFuture;
@@ -110,13 +114,61 @@ public final class ProtocolTest {
   @Test
   public void notifiesANamedHoldersJobOfTheLossOfItsGuard() throws Exception {
     AtomicReference<String> renewal = new AtomicReference<>(GRANT);
-    try (MockNode node = new MockNode(request -> request.contains(":keepalive") ? renewal.get() : GRANT);
+    UnaryOperator<String> script = request -> request.contains(":keepalive") ? renewal.get()
+        : request.contains(":start-attempt") ? json(200, "{'due':true}") : GRANT;
+    try (MockNode node = new MockNode(script);
         Holdfast client = Holdfast.builder().endpoints(node.url()).as("deploy").build()) {
       expectThrows(LockLostException.class, () -> client.once(LockRequest.of("a"), "key", hold -> {
         // Only the guard's private session numbers its claims.
         renewal.set(json(200, "{'renewAfterMs':20,'leaseMs':60000,'ended':[{'claimId':'s_1','reason':'revoked'}]}"));
         hold.lost().get();
       }));
+    }
+  }
+
+  @Test
+  public void sendsTheOffsetAndTheRulesOfASchedulesZone() throws Exception {
+    try (MockNode node = new MockNode(request -> GRANT);
+        Holdfast client = Holdfast.builder().endpoints(node.url()).build()) {
+      ZoneId zone = ZoneId.of("Asia/Kolkata");
+      client.onceScheduled(LockRequest.of("a"), Schedule.of("@daily", zone), hold -> {});
+      String start = node.bodies.stream().filter(body -> body.contains("attemptId")).findFirst().orElseThrow();
+      String rules = "\"timeZoneRules\":\"" + ZoneRulesProvider.getVersions(zone.getId()).lastKey();
+      expect(List.of(true, true), List.of(start.contains("\"utcOffsetSeconds\":19800"), start.contains(rules)));
+    }
+  }
+
+  @Test
+  public void startsNoJobWhoseThreadIsInterruptedDuringItsStart() throws Exception {
+    Thread caller = Thread.currentThread();
+    UnaryOperator<String> script = request -> {
+      if (!request.contains(":start-attempt")) {
+        return GRANT;
+      }
+      caller.interrupt();
+      return json(200, "{'due':true}");
+    };
+    try (MockNode node = new MockNode(script); Holdfast client = Holdfast.builder().endpoints(node.url()).build()) {
+      expectThrows(InterruptedException.class, () -> client.once(LockRequest.of("a"), "key", hold -> {}));
+    }
+  }
+
+  @Test
+  public void reportsAMonitoredJobWhoseFutureIsCanceledAsTerminated() throws Exception {
+    String grant = GRANT.replace(MockNode.NODE, MockNode.NODE + "Holdfast-Cluster: c\r\n");
+    CompletableFuture<Void> started = new CompletableFuture<>();
+    CompletableFuture<Void> work = new CompletableFuture<>();
+    try (MockNode node = new MockNode(request -> grant);
+        Holdfast client = Holdfast.builder().endpoints(node.url()).build()) {
+      LockRequest monitored = LockRequest.of("a").overdueAfter(Duration.ofHours(1));
+      CompletableFuture<Void> call = client.withLockAsync(monitored, hold -> {
+        started.complete(null);
+        return work;
+      });
+      started.get();
+      call.cancel(false);
+      work.complete(null);
+      until(() -> node.bodies.contains("{\"outcome\":\"terminated\"}"));
     }
   }
 

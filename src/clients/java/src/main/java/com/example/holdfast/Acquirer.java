@@ -1,10 +1,14 @@
 package com.example.holdfast;
 
+import java.util.Map;
 import java.util.function.Consumer;
 import java.util.function.Supplier;
 
 /** Runs an {@link Acquisition} for an application thread: blocking, uninterruptibly or asynchronously. */
 final class Acquirer {
+  /** Marks a claim whose long wait is expected, and raises no alert. */
+  static final Map<String, Object> STANDBY = Map.of("standby", true);
+
   final Sessions sessions;
 
   private final Threads threads;
@@ -29,30 +33,32 @@ final class Acquirer {
   }
 
   Hold acquire(LockRequest request, Ownership ownership) throws InterruptedException {
-    return acquire(request, ownership, ownership == Ownership.NONE ? Activity.Kind.HOLD : Activity.Kind.LOCK, false);
+    return acquire(request, ownership, ownership == Ownership.NONE ? Activity.Kind.HOLD : Activity.Kind.LOCK, Map.of());
   }
 
   /**
-   * For a kind that runs a function, the caller must end the hold's entry after closing it. A standby's long wait
-   * raises no alert.
+   * For a kind that runs a function, the caller must end the hold's entry after closing it. {@code standby} has the
+   * fields that mark a standby, and is otherwise empty.
    */
-  Hold acquire(LockRequest request, Ownership ownership, Activity.Kind kind, boolean isStandby)
+  Hold acquire(LockRequest request, Ownership ownership, Activity.Kind kind, Map<String, Object> standby)
       throws InterruptedException {
     if (Thread.interrupted()) {
       throw new InterruptedException();
     }
-    return acquire(request, ownership, kind, isStandby, this::awaitOrCancel);
+    return acquire(request, ownership, kind, standby, this::awaitOrCancel);
   }
 
   Hold acquireUninterruptibly(LockRequest request, Ownership ownership) {
-    return acquire(request, ownership, Activity.Kind.LOCK, false,
+    return acquire(request, ownership, Activity.Kind.LOCK, Map.of(),
         (call, events) -> events.waiting(Threads.awaitUninterruptibly(call.queued)));
   }
 
   private <E extends Exception> Hold acquire(
-      LockRequest request, Ownership ownership, Activity.Kind kind, boolean isStandby, Wait<E> wait) throws E {
+      LockRequest request, Ownership ownership, Activity.Kind kind, Map<String, Object> standby, Wait<E> wait)
+      throws E {
     Events events = createEvents(request, kind);
-    Acquisition call = create(request, ownership, kind, isStandby);
+    Acquisition call = create(request, ownership, kind);
+    call.standby = standby;
     Activity.Entry entry = sessions.cluster.activity.begin(kind, Thread.currentThread(), request);
     Hold hold = null;
     try {
@@ -73,7 +79,7 @@ final class Acquirer {
   AcquireFuture<Hold> acquireAsync(LockRequest request, Activity.Kind kind) {
     Events events = createEvents(request, kind);
     AcquireFuture<Hold> future = new AcquireFuture<>();
-    Acquisition call = create(request, Ownership.NONE, kind, false);
+    Acquisition call = create(request, Ownership.NONE, kind);
     Activity.Entry entry = sessions.cluster.activity.begin(kind, null, request);
     Recovery.Participant caller = why -> {
       if (call.result.isDone()) { // The failure may be that of the callback that would have completed the future.
@@ -110,13 +116,11 @@ final class Acquirer {
     return new Events(listeners.get(), waitFailedListener, calls, request);
   }
 
-  private Acquisition create(LockRequest request, Ownership ownership, Activity.Kind kind, boolean isStandby) {
+  private Acquisition create(LockRequest request, Ownership ownership, Activity.Kind kind) {
     if (request.overdueAfterMs > 0 && kind != Activity.Kind.FUNCTION) {
       throw new IllegalArgumentException("overdueAfter() requires withLock, withLockAsync, once or onceNewer.");
     }
-    Acquisition call = new Acquisition(sessions, request, ownership, ownership == Ownership.NONE ? null : owners.get());
-    call.isStandby = isStandby;
-    return call;
+    return new Acquisition(sessions, request, ownership, ownership == Ownership.NONE ? null : owners.get());
   }
 
   private void start(Acquisition call, Activity.Entry entry) {

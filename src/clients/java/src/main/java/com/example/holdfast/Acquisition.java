@@ -27,8 +27,8 @@ final class Acquisition implements Recovery.Participant {
   HoldfastException failure;
   /** The caller has failed, and will not close a grant. */
   volatile boolean isAbandoned;
-  /** Set before the start for a campaign, and cleared if a node does not know the field. */
-  boolean isStandby;
+  /** The fields that mark a standby. Set before the start, and cleared if a node does not know them. */
+  Map<String, Object> standby = Map.of();
   /** Set before the start. A nested call must not wait behind acquires that may need its hold's release. */
   boolean isNested;
   /** Set before the start. */
@@ -200,8 +200,8 @@ final class Acquisition implements Recovery.Participant {
     if (outer != null) {
       body.putIfAbsent("beside", outer.id);
     }
-    if (isStandby && client.cluster.nodes.hasNewNode) {
-      body.put("standby", true);
+    if (client.cluster.nodes.hasNewNode) {
+      body.putAll(standby);
     }
     acks = session.addAcks(body);
     Request post = Request.post("/v1/claims", body).session(session);
@@ -351,8 +351,8 @@ final class Acquisition implements Recovery.Participant {
         || response.hasCode("claim-conflict") && response.body.isTrue("forgotten")
         || response.hasCode("claim-ended") && !response.reason().equals("revoked")) {
       next();
-    } else if (isStandby && response.hasUnknownField()) {
-      isStandby = false;
+    } else if (!standby.isEmpty() && response.hasUnknownField()) {
+      standby = Map.of();
       next();
     } else if (response.hasCode("invalid") && response.body.string("detail").contains("waitMs")) {
       retryWithShorterWait(error);

@@ -1,6 +1,7 @@
 package com.example.holdfast;
 
 import java.util.Objects;
+import java.util.concurrent.CancellationException;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionStage;
 import java.util.function.BiConsumer;
@@ -36,9 +37,20 @@ final class AsyncWork<T> {
     hold.entry.workOn(Thread.currentThread());
     try {
       run = new WorkRun(hold);
-      run.start();
+      boolean isMonitored = hold.request.overdueAfterMs > 0;
+      if (isMonitored) {
+        run.attempt.startMonitored();
+        if (result.isDone()) {
+          throw new CancellationException();
+        }
+      }
       hold.check(); // The client may have been closed before it knew of this call.
-      afterwards(work.apply(hold), (value, error) -> finish(hold, value, error));
+      afterwards(work.apply(hold), (value, error) -> {
+        if (isMonitored && error == null && result.isDone()) {
+          run.phase = WorkRun.Phase.CANCELED;
+        }
+        finish(hold, value, error);
+      });
     } catch (Throwable e) {
       finish(hold, null, e);
     } finally {

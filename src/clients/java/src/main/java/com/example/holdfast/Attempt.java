@@ -10,10 +10,12 @@ import java.util.concurrent.TimeUnit;
 /** Ties the report on some work to its start. Not for the loop. */
 final class Attempt {
   private static final int ERROR_LENGTH_MAX = 2_048;
+  /** How long a start is retried at a cluster that is too old. A new one raises its version moments after it starts. */
+  private static final long UNSUPPORTED_MS = 5_000;
 
-  /** The ID as a request's field, once the cluster has confirmed the start. */
-  Map<String, String> ownFields = Map.of();
-  /** The cluster has not accepted the schedule, so no work has run. */
+  /** Null if nothing was announced, or the cluster is older than 0.6.0. */
+  String id;
+  /** The cluster has not said whether the job is due, so no work has run. */
   boolean hasStartFailed;
 
   private final Hold hold;
@@ -21,8 +23,7 @@ final class Attempt {
   private final Cluster cluster;
   private final boolean isStep;
   private boolean isMonitored;
-  /** Null if nothing was announced, or the cluster is older than 0.6.0. */
-  private String id;
+  private boolean isConfirmed;
   /** Null except for a monitored step, which is lost if this session ends. */
   private StepLease lease;
 
@@ -33,33 +34,44 @@ final class Attempt {
     isStep = session.client.named != null;
   }
 
-  /**
-   * Announces monitored work, or a named holder's job. The fields have a job's key or schedule. Throws only if the hold
-   * is lost, or if a schedule gets no response.
-   */
-  Json start(Map<String, ?> fields) {
-    boolean isScheduled = fields.containsKey("schedule");
-    isMonitored = isScheduled || hold.request.overdueAfterMs > 0;
-    if (!isMonitored && (fields.isEmpty() || !isStep)) {
-      return Json.EMPTY;
-    }
-    Response response = cluster.nodes.hasNewNode || isScheduled
-        ? announce(fields)
+  /** Throws only if the hold is lost. If the cluster does not confirm the start, the work runs unmonitored. */
+  void startMonitored() {
+    Response response = cluster.nodes.hasNewNode
+        ? send(prepare(Map.of()))
         : Response.unavailable("the cluster is older than 0.5.0", null);
-    for (Json warning : response.body.list("warnings")) {
-      // On this thread, because the process of a skipped job may exit at once.
-      Threads.log(System.Logger.Level.WARNING, warning.string("message"), null);
+    if (isUnsupported(response)) {
+      id = null;
+      closeLease();
+      Map<String, ?> body = Map.of("overdueAfterMs", hold.request.overdueAfterMs, "step", isStep);
+      response = hold.post(":start-job", body, Reports.startJobMs(cluster.timeoutMs));
     }
-    if (!response.isOk() && isMonitored && !isScheduled) {
+    if (!response.isOk()) {
       cluster.threads.warn("The job \"" + hold.request + "\" runs unmonitored", response.error());
     }
-    hasStartFailed = isScheduled && !response.isOk();
-    return isScheduled ? response.orThrow() : response.body;
   }
 
-  private Response announce(Map<String, ?> fields) {
+  /** Starts a run-once job. If the response says that it is due, the cluster has reserved space for its record. */
+  Json startOnce(Map<String, ?> identity) throws InterruptedException {
+    hasStartFailed = true;
+    Map<String, Object> body = prepare(identity);
+    body.put("once", true);
+    long until = Clock.now() + UNSUPPORTED_MS;
+    Response response = send(body);
+    for (; isUnsupported(response) || response.hasUnknownField(); response = send(body)) {
+      if (Clock.now() >= until) {
+        String message = "This job requires nodes of 0.9.0 or later. Upgrade every member.";
+        throw new HoldfastException("config-conflict", "version", message, null);
+      }
+      Thread.sleep(Call.RETRY_MS);
+    }
+    hasStartFailed = !response.isOk();
+    return response.orThrow();
+  }
+
+  /** Returns the body of the start. */
+  private Map<String, Object> prepare(Map<String, ?> fields) {
     long overdueAfterMs = hold.request.overdueAfterMs;
-    long timeoutMs = Reports.startJobMs(cluster.timeoutMs);
+    isMonitored = overdueAfterMs > 0 || fields.containsKey("schedule");
     id = Sessions.randomId();
     Map<String, Object> body = new HashMap<>(fields);
     body.putAll(Map.of("attemptId", id, "step", isStep, "lock", hold.request.firstLock()));
@@ -70,19 +82,21 @@ final class Attempt {
       lease = new StepLease(session);
       lease.open().ifPresent(ref -> body.put("leaseRef", ref));
     }
-    Response response = hold.post(":start-attempt", body, timeoutMs);
-    if (response.isOk()) {
-      ownFields = Map.of("attemptId", id);
+    return body;
+  }
+
+  private Response send(Map<String, Object> body) {
+    Response response = hold.post(":start-attempt", body, Reports.startJobMs(cluster.timeoutMs));
+    isConfirmed = response.isOk();
+    for (Json warning : response.body.list("warnings")) {
+      // On this thread, because the process of a skipped job may exit at once.
+      Threads.log(System.Logger.Level.WARNING, warning.string("message"), null);
     }
-    if (!response.hasCode("not-found") && !response.reason().equals("version")) {
-      return response;
-    }
-    id = null;
-    closeLease();
-    String message = "A schedule requires nodes of 0.6.0 or later.";
-    return overdueAfterMs > 0
-        ? hold.post(":start-job", Map.of("overdueAfterMs", overdueAfterMs, "step", isStep), timeoutMs)
-        : Response.failed(new HoldfastException("config-conflict", "version", message, null));
+    return response;
+  }
+
+  private static boolean isUnsupported(Response response) {
+    return response.reason().equals("version") || response.hasCode("not-found") && !response.body.has("missing");
   }
 
   /** Leaves the outcome for the release. A named holder's hold continues, so its outcome needs a request. */
@@ -91,7 +105,7 @@ final class Attempt {
     if (hold.jobKey != null) {
       fields.put("jobKey", hold.jobKey);
     }
-    if (error != null && hold.request.keepsError && !ownFields.isEmpty()) {
+    if (error != null && hold.request.keepsError && isConfirmed) {
       fields.put("error", messageOf(error));
     }
     Reports.Delivery delivery = Reports.deliveryOf(fields.get("outcome"), hold.jobKey != null, isStep, isMonitored);
@@ -125,9 +139,13 @@ final class Attempt {
       if (status > 0 && status < 500 || !isMonitored || !hold.isValid()) {
         return;
       }
-      long resumeNanos = System.nanoTime() + TimeUnit.MILLISECONDS.toNanos(Call.RETRY_MS);
-      Threads.waitUninterruptibly(resumeNanos, TimeUnit.NANOSECONDS::sleep);
+      pauseBeforeRetry();
     }
+  }
+
+  static void pauseBeforeRetry() {
+    long resumeNanos = System.nanoTime() + TimeUnit.MILLISECONDS.toNanos(Call.RETRY_MS);
+    Threads.waitUninterruptibly(resumeNanos, TimeUnit.NANOSECONDS::sleep);
   }
 
   private static String messageOf(Throwable error) {

@@ -32,7 +32,7 @@ final class Campaign {
   void run() throws InterruptedException, ExecutionException {
     while (true) {
       try {
-        serve(acquirer.acquire(request, Ownership.NONE, Activity.Kind.CAMPAIGN, true));
+        serve(acquirer.acquire(request, Ownership.NONE, Activity.Kind.CAMPAIGN, Acquirer.STANDBY));
         return;
       } catch (HoldfastException e) {
         if (!(e instanceof LockLostException) && !Watch.isTransient(e)) {

@@ -27,8 +27,8 @@ final class Claim {
   volatile Revocation revocation;
   /** The fields that the release reports. */
   volatile Map<String, String> outcome = Map.of();
-  /** Retries a job's pending success record, and then runs its argument. By default, there is no such record. */
-  volatile Consumer<Runnable> afterRecord = Runnable::run;
+  /** Precedes a release that follows a lapse, and may replace the outcome. It must then run its argument. */
+  volatile Consumer<Runnable> beforeLateRelease = Runnable::run;
 
   private final Owner owner;
   private volatile long deadline = Long.MAX_VALUE;
@@ -123,7 +123,7 @@ final class Claim {
         boolean isLost = why != null && List.of("session-expired", "not-found").contains(why.code());
         result.complete(isLost ? LockLostException.of(name, why.getMessage(), why) : why);
         if (why instanceof UnavailableException) { // Cluster time stops in an outage, so the session may still exist.
-          afterRecord.accept(() -> sendAfterLapse(releaseRequest(), response -> {}));
+          beforeLateRelease.accept(() -> sendAfterLapse(releaseRequest(), response -> {}));
         }
       }
     });

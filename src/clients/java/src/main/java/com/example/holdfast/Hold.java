@@ -146,7 +146,7 @@ public final class Hold implements AutoCloseable {
    * @throws LockLostException if the hold was lost
    */
   public void writeNote(String lock, String note) {
-    notes.write(Names.normalize(lock), Names.checkUnicode("note", note), Map.of()).orThrow();
+    notes.write(Names.normalize(lock), Names.checkUnicode("note", note));
   }
 
   /**

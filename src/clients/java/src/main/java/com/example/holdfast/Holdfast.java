@@ -33,6 +33,10 @@ public final class Holdfast implements AutoCloseable {
   private final Closer closer;
   private final PerThread<Map<String, HoldfastLock.Entry>> lockEntries = new PerThread<>(HashMap::new);
 
+  private interface HeldWork<T, E extends Exception> {
+    T run(Hold hold, WorkRun run) throws E, InterruptedException;
+  }
+
   Holdfast(Acquirer acquirer, Acquirer unnamed) {
     this.acquirer = acquirer;
     this.unnamed = unnamed;
@@ -111,12 +115,13 @@ public final class Holdfast implements AutoCloseable {
    * @throws LockLostException if the hold was lost, even though the work succeeded or was interrupted by the loss
    */
   public <T, E extends Exception> T withLock(LockRequest request, Work<T, E> work) throws E, InterruptedException {
-    return runUnderHold(request, null, run -> work);
+    return runUnderHold(request, Map.of(), (hold, run) -> run.run(work));
   }
 
   /**
    * Runs asynchronous work under a hold, which is released when the work's stage completes. Canceling the returned
-   * future, or timing it out, leaves the queue. Once the work has started, that neither stops it nor releases the hold.
+   * future, or timing it out, leaves the queue. Once the work has started, that neither stops it nor releases the hold,
+   * but a monitored job then no longer counts as a success.
    *
    * @param <T> the result's type
    * @param request what to acquire
@@ -163,15 +168,16 @@ public final class Holdfast implements AutoCloseable {
 
   /**
    * Runs a job under a lock, unless one with the same key has already succeeded there, as {@code holdfast run --once}
-   * does. If the job fails or the process dies, the next caller runs it again.
+   * does. If the job fails or the process dies, the next caller runs it again. A job that returns while its thread is
+   * interrupted is not recorded either, and the thread keeps its interrupt status.
    *
    * @param <E> the job's checked exception
-   * @param request the lock, whose note records the success
+   * @param request the job's lock
    * @param key identifies the job, such as a date
    * @param job the job
    * @return true if the job ran
    * @throws E if the job fails
-   * @throws NotRecordedException if the job succeeded, but that could not be recorded while the hold was valid
+   * @throws NotRecordedException if the job was interrupted, or could not be recorded while the hold was valid
    * @throws InterruptedException if the thread is interrupted
    */
   public <E extends Exception> boolean once(LockRequest request, String key, Job<E> job)
@@ -183,12 +189,12 @@ public final class Holdfast implements AutoCloseable {
    * Like {@link #once}, but skips the job if one with the same or a higher number has succeeded.
    *
    * @param <E> the job's checked exception
-   * @param request the lock, whose note records the success
+   * @param request the job's lock
    * @param number the job's number, such as a build number
    * @param job the job
    * @return true if the job ran
    * @throws E if the job fails
-   * @throws NotRecordedException if the job succeeded, but that could not be recorded while the hold was valid
+   * @throws NotRecordedException if the job was interrupted, or could not be recorded while the hold was valid
    * @throws InterruptedException if the thread is interrupted
    */
   public <E extends Exception> boolean onceNewer(LockRequest request, long number, Job<E> job)
@@ -197,15 +203,16 @@ public final class Holdfast implements AutoCloseable {
   }
 
   /**
-   * Like {@link #once}, but the key is the last scheduled time, and the job is monitored.
+   * Like {@link #once}, but the key is the last scheduled time, and the job is monitored. If a later scheduled time
+   * supersedes the call, it throws {@link NotAcquiredException} with the reason {@code superseded}.
    *
    * @param <E> the job's checked exception
-   * @param request the lock, whose note records the success
+   * @param request the job's lock
    * @param schedule when your scheduler makes this call
    * @param job the job
    * @return true if the job ran
    * @throws E if the job fails
-   * @throws NotRecordedException if the job succeeded, but that could not be recorded while the hold was valid
+   * @throws NotRecordedException if the job was interrupted, or could not be recorded while the hold was valid
    * @throws InterruptedException if the thread is interrupted
    */
   public <E extends Exception> boolean onceScheduled(LockRequest request, Schedule schedule, Job<E> job)
@@ -213,7 +220,7 @@ public final class Holdfast implements AutoCloseable {
     if (request.overdueAfterMs > 0) {
       throw new IllegalArgumentException("With a schedule, use dueWithin() instead of overdueAfter().");
     }
-    // The cluster validates a schedule after the grant, so a rejected host's minimum hold would block the others.
+    // A start that is rejected after the grant would block the other hosts for its minimum hold.
     if (request.hasMinHold()) {
       throw new IllegalArgumentException("A schedule already skips a job that has succeeded. Remove minHold().");
     }
@@ -372,28 +379,22 @@ public final class Holdfast implements AutoCloseable {
 
   private <E extends Exception> boolean run(Once once, LockRequest request, Job<E> job) throws E, InterruptedException {
     try (Term.JobCall call = new Term.JobCall()) {
-      return this.<Boolean, E>runUnderHold(request, once, run -> {
+      return this.<Boolean, E>runUnderHold(request, once.standbyFields(request), (hold, run) -> {
+        hold.jobKey = once.key;
         Job<E> work = call.protect(job, run);
-        return hold -> unnamed == null ? once.run(hold, run, work) : once.runGuarded(hold, run, unnamed, work);
+        return unnamed == null ? once.run(hold, run, work) : once.runGuarded(hold, run, unnamed, work);
       });
     }
   }
 
-  /** {@code once} is null for other work. */
-  private <T, E extends Exception> T runUnderHold(LockRequest request, Once once, Function<WorkRun, Work<T, E>> work)
+  private <T, E extends Exception> T runUnderHold(LockRequest request, Map<String, Object> standby, HeldWork<T, E> work)
       throws E, InterruptedException {
-    boolean isStandby = once != null && once.isMonitored(request);
-    Hold hold = acquirer.acquire(request, Ownership.HOLD_AND_WAIT, Activity.Kind.FUNCTION, isStandby);
+    Hold hold = acquirer.acquire(request, Ownership.HOLD_AND_WAIT, Activity.Kind.FUNCTION, standby);
     try (hold) {
       WorkRun run = new WorkRun(hold);
       T result;
       try {
-        if (once == null) {
-          run.start();
-        } else {
-          hold.jobKey = once.note;
-        }
-        result = work.apply(run).run(hold);
+        result = work.run(hold, run);
       } catch (Throwable e) {
         run.end(e);
         LockLostException loss = e instanceof InterruptedException ? hold.lossBehind((InterruptedException) e) : null;

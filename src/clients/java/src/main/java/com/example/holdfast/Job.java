@@ -17,13 +17,14 @@ public interface Job<E extends Exception> {
   void run(Hold hold) throws E, InterruptedException;
 
   /**
-   * Makes a job fail if it returns while its thread is interrupted, so that {@link Holdfast#once} does not record it.
-   * Use it for a job that stops early when a scheduler or an executor interrupts it.
+   * Makes a job fail if it returns while its thread is interrupted.
    *
    * @param <E> the job's checked exception
    * @param job the job, which must restore the interrupt status if it catches InterruptedException
    * @return a job that throws InterruptedException in that case
+   * @deprecated {@link Holdfast#once} never records such a job, so pass the job itself.
    */
+  @Deprecated
   static <E extends Exception> Job<E> failIfInterrupted(Job<E> job) {
     return hold -> {
       job.run(hold);

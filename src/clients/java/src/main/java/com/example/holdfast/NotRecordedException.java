@@ -1,6 +1,6 @@
 package com.example.holdfast;
 
-/** A run-once job succeeded under a valid hold, but its success may not be recorded, so it may run again. */
+/** A run-once job returned under a valid hold, but may run again: its record failed, or its thread was interrupted. */
 public final class NotRecordedException extends HoldfastException {
   private static final long serialVersionUID = 1;
 

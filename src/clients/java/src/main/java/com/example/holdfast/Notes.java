@@ -1,6 +1,5 @@
 package com.example.holdfast;
 
-import java.util.HashMap;
 import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.locks.ReentrantLock;
@@ -22,39 +21,40 @@ final class Notes {
   String get(String lock) {
     Json granted = grantOf(lock);
     if (granted.isTrue("noteOmitted") && !known.containsKey(lock)) {
-      known.putIfAbsent(lock, fetch(lock));
+      known.putIfAbsent(lock, hold.send(Request.lock(lock)).orThrow().string("note"));
     }
     return known.getOrDefault(lock, granted.string("note"));
   }
 
-  /** Reads the note from the cluster. The one in the grant may be stale if other processes share the hold. */
-  String fetch(String lock) {
-    return hold.send(Request.lock(lock)).orThrow().string("note");
+  /** Stores a note that a response has reported. */
+  void update(String lock, String note) {
+    known.put(lock, note);
   }
 
-  /** {@code more} has any further fields of the request. */
-  Response write(String lock, String note, Map<String, ?> more) {
+  void write(String lock, String note) {
     grantOf(lock);
+    inTurn(() -> send(lock, note));
+  }
+
+  /** Runs an action after the pending writes, and before later ones. */
+  void inTurn(Runnable action) {
     writing.lock();
     try {
-      return writeInTurn(lock, note, more);
+      action.run();
     } finally {
       writing.unlock();
     }
   }
 
-  private Response writeInTurn(String lock, String note, Map<String, ?> more) {
+  private void send(String lock, String note) {
     while (true) {
-      Map<String, Object> body = new HashMap<>(more);
       // `seen` prevents a delayed duplicate from overwriting a later note.
-      body.putAll(Map.of("lock", lock, "note", note, "seen", Math.max(revision, hold.claim.grant.number("revision"))));
-      Response response = hold.post(":note", body);
-      if (response.isOk()) {
-        revision = response.body.number("revision");
-        known.put(lock, note);
-      }
+      long seen = Math.max(revision, hold.claim.grant.number("revision"));
+      Response response = hold.post(":note", Map.of("lock", lock, "note", note, "seen", seen));
       if (!response.hasCode("note-conflict")) {
-        return response;
+        revision = response.orThrow().number("revision");
+        update(lock, note);
+        return;
       }
       revision = response.body.get("claim").number("revision");
     }

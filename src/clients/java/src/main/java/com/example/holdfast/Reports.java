@@ -15,11 +15,14 @@ final class Reports {
     return Math.max(clientTimeoutMs, 3_000);
   }
 
-  /** A named holder's hold continues, so it has no release. Its plain success is not worth a request. */
+  /**
+   * A named holder's hold continues, so it has no release. Its plain success is not worth a request, and a job with a
+   * key has already reported its success.
+   */
   static Delivery deliveryOf(String outcome, boolean hasKey, boolean isNamed, boolean isMonitored) {
     if (!isNamed) {
       return Delivery.RELEASE;
     }
-    return outcome.equals("succeeded") && !hasKey && !isMonitored ? Delivery.NONE : Delivery.REQUEST;
+    return outcome.equals("succeeded") && (hasKey || !isMonitored) ? Delivery.NONE : Delivery.REQUEST;
   }
 }

@@ -13,7 +13,7 @@ final class Resends {
   /** Lists can be slow at a healthy node. */
   private static final Pattern SINGLE_READ = Pattern.compile("/v1/(cluster|(claims|sessions|locks|semaphores)/.*)");
   private static final Pattern ACQUIRE = Pattern.compile("/v1/(claims|(locks|semaphores)/.+:acquire)");
-  private static final Pattern CLAIM = Pattern.compile("/v1/claims/([^:]+)(:(note|reserve-note|report|sign))?");
+  private static final Pattern CLAIM = Pattern.compile("/v1/claims/([^:]+)(:(note|start-attempt|report|sign))?");
   private static final Pattern SESSION = Pattern.compile("/v1/sessions/([^:]+)(:keepalive)?");
   private static final Pattern NUMBERED_ID = Pattern.compile("[0-9a-f]{16}_\\d+");
 

@@ -1,16 +1,20 @@
 package com.example.holdfast;
 
 import java.time.Duration;
+import java.time.Instant;
 import java.time.ZoneId;
 import java.time.ZoneOffset;
+import java.time.zone.ZoneRulesProvider;
 import java.util.HashMap;
 import java.util.Map;
 
 /** When your scheduler calls {@link Holdfast#onceScheduled}. Immutable: each option returns a new schedule. */
 public final class Schedule {
+  private final ZoneId zone;
   private final Map<String, Object> fields;
 
-  private Schedule(Map<String, Object> fields) {
+  private Schedule(ZoneId zone, Map<String, Object> fields) {
+    this.zone = zone;
     this.fields = fields;
   }
 
@@ -23,7 +27,7 @@ public final class Schedule {
    */
   public static Schedule of(String expression, ZoneId zone) {
     String name = zone.equals(ZoneOffset.UTC) ? "UTC" : zone.getId();
-    return new Schedule(Map.of("expression", Names.checkUnicode("expression", expression), "timeZone", name));
+    return new Schedule(zone, Map.of("expression", Names.checkUnicode("expression", expression), "timeZone", name));
   }
 
   /**
@@ -45,14 +49,18 @@ public final class Schedule {
     return with("rerun", true);
   }
 
-  /** Returns the fields for a run that starts now. */
+  /** Returns the fields for a run that starts now. The leader rejects it if its own rules give another offset. */
   Map<String, Object> startingNow() {
-    return with("startedAtMs", System.currentTimeMillis()).fields;
+    Instant now = Instant.now();
+    Schedule run = with("startedAtMs", now.toEpochMilli())
+        .with("utcOffsetSeconds", zone.getRules().getOffset(now).getTotalSeconds());
+    boolean isRegion = ZoneRulesProvider.getAvailableZoneIds().contains(zone.getId());
+    return (isRegion ? run.with("timeZoneRules", ZoneRulesProvider.getVersions(zone.getId()).lastKey()) : run).fields;
   }
 
   private Schedule with(String field, Object value) {
     Map<String, Object> more = new HashMap<>(fields);
     more.put(field, value);
-    return new Schedule(more);
+    return new Schedule(zone, more);
   }
 }

@@ -14,8 +14,11 @@ final class WorkRun {
 
   private final Hold hold;
 
-  /** {@code RECORDING} means that the work has succeeded under a valid hold. */
-  enum Phase { WORKING, SKIPPED, RECORDING }
+  /**
+   * {@code CANCELED} means that a job has returned although its caller had canceled it, and {@code RECORDING} that it
+   * has succeeded under a valid hold.
+   */
+  enum Phase { WORKING, SKIPPED, CANCELED, RECORDING }
 
   WorkRun(Hold hold) {
     this.hold = hold;
@@ -26,6 +29,8 @@ final class WorkRun {
   static Map<String, String> outcomeOf(Phase phase, LockLostException loss, Throwable error) {
     if (phase == Phase.SKIPPED) {
       return Map.of("outcome", "skipped");
+    } else if (phase == Phase.CANCELED && loss == null) {
+      return Map.of("outcome", "terminated");
     } else if (loss == null || phase == Phase.RECORDING && error == null) {
       return Map.of("outcome", error == null ? "succeeded" : "failed");
     } else if (phase == Phase.RECORDING || loss.termination == null) {
@@ -39,14 +44,35 @@ final class WorkRun {
     return hasThrown && isHeld && !isAskedToStop;
   }
 
-  /** Throws only if the hold is lost. A run-once job starts its attempt itself, once it has its guard lock. */
-  void start() {
-    attempt.start(Map.of());
+  /** Runs work that is not a run-once job, and may be a monitored one. */
+  <T, E extends Exception> T run(Work<T, E> work) throws E, InterruptedException {
+    if (hold.request.overdueAfterMs == 0) {
+      return work.run(hold);
+    }
+    attempt.startMonitored();
+    checkMayStart();
+    T result = work.run(hold);
+    if (Thread.currentThread().isInterrupted()) {
+      phase = Phase.CANCELED;
+    }
+    return result;
+  }
+
+  /** Throws if the hold was lost, or the thread interrupted, while the attempt was starting. */
+  void checkMayStart() throws InterruptedException {
+    hold.check();
+    if (Thread.interrupted()) {
+      throw new InterruptedException();
+    }
   }
 
   void end(Throwable error) {
-    hold.callOutcome =
-        attempt.hasStartFailed ? CallEvent.outcomeWithoutGrant(error) : outcomeOf(phase, null, error).get("outcome");
+    if (attempt.hasStartFailed) {
+      hold.callOutcome = CallEvent.outcomeWithoutGrant(error);
+      phase = error instanceof NotAcquiredException ? Phase.SKIPPED : phase; // It is superseded.
+    } else {
+      hold.callOutcome = phase == Phase.SKIPPED ? "skipped" : error == null ? "succeeded" : "failed";
+    }
     if (lacksGuard) {
       return;
     }
