@@ -37,6 +37,8 @@ export class Gateway {
   intercept: Interceptor = (each) => each.forward();
   /** Replaces the response to each request for a claim or a session's claims. */
   pollResponse: GatewayResponse | undefined;
+  /** May replace the response to each `:start-attempt`. */
+  interceptStart: () => GatewayResponse | undefined = () => undefined;
   /** Every operation that has arrived, including retries. */
   readonly operations: Operation[] = [];
   /** The number of requests whose connection the client has closed before the response. */
@@ -77,8 +79,9 @@ export class Gateway {
     this.operations.push(...operations);
     const isBatch = incoming.url === "/v1/batch";
     const isPoll = incoming.method === "GET" && /\/claims[/?]/.test(incoming.url ?? "");
+    const start = incoming.url?.endsWith(":start-attempt") ? this.interceptStart() : undefined;
     const response = await (operations.length === 0
-      ? ((isPoll ? this.pollResponse : undefined) ?? forward())
+      ? ((isPoll ? this.pollResponse : start) ?? forward())
       : this.intercept({ operations, isBatch, forward }));
     if (incoming.socket.destroyed && operations.length > 0) this.abandoned++;
     if (response === undefined) return void outgoing.destroy();

@@ -29,6 +29,8 @@ export interface Rival {
   readonly claimId: string;
   /** Resolves with the fencing token. */
   granted(): Promise<number>;
+  /** Waits for the grant, and returns whether the lock's job with this key is recorded. */
+  isDone(jobKey: string): Promise<boolean>;
   release(): Promise<void>;
 }
 
@@ -78,13 +80,21 @@ export class Operator {
     return (await this.request<{ items: { lock: string }[] }>("GET", query)).items.map(({ lock }) => lock);
   }
 
+  /** Waits for the lock, and returns whether its job with this key is recorded. */
+  async isDone(name: string, jobKey: string): Promise<boolean> {
+    const rival = await this.compete(name);
+    const isDone = await rival.isDone(jobKey);
+    await rival.release();
+    return isDone;
+  }
+
   /** Queues a claim for an exclusive lock, or acquires the lock if it is free. */
-  async compete(name: string): Promise<Rival> {
+  async compete(name: string, fields: object = {}): Promise<Rival> {
     const [sessionId, claimId] = [randomUUID(), randomUUID()];
     await this.request("POST", "sessions", { sessionId, ttlMs: 600_000, label: "rival" });
-    const claim = { sessionId, claimId, waitMs: 600_000, pollMs: 0, onDisconnect: "keep" };
+    const claim = { sessionId, claimId, waitMs: 600_000, pollMs: 0, onDisconnect: "keep", ...fields };
     await this.request("POST", `locks/${encodeURIComponent(name)}:acquire`, claim);
-    return {
+    const rival: Rival = {
       sessionId,
       claimId,
       granted: async () => {
@@ -94,7 +104,15 @@ export class Operator {
           if (state !== "waiting") throw new Error(`the rival's claim on ${name} is ${state}`);
         }
       },
+      isDone: async (jobKey) => {
+        await rival.granted();
+        const start = { sessionId, attemptId: randomUUID(), once: true, jobKey };
+        const view = await this.request("POST", `claims/${claimId}:start-attempt`, start);
+        if (view["due"] === undefined) throw new Error(`the rival's start failed: ${JSON.stringify(view)}`);
+        return view["due"] === false;
+      },
       release: async () => void (await this.request("DELETE", `sessions/${sessionId}`)),
     };
+    return rival;
   }
 }

@@ -107,6 +107,9 @@ final class JavaDriver {
       case "work":
         work();
         return Map.of();
+      case "cancel-job":
+        cancelJob();
+        return Map.of();
       case "close":
         CLIENTS.get(clientName()).close();
         return Map.of();
@@ -189,6 +192,18 @@ final class JavaDriver {
         if (request.containsKey("releases")) {
           held.close();
         }
+        return null;
+      });
+    }
+  }
+
+  private void cancelJob() throws InterruptedException {
+    LockRequest wanted = LockRequest.of(string("name"));
+    if (string("via").equals("once")) {
+      client.once(wanted, "k", held -> Thread.currentThread().interrupt());
+    } else {
+      client.withLock(wanted.overdueAfter(duration("overdueAfterMs")), held -> {
+        Thread.currentThread().interrupt();
         return null;
       });
     }
@@ -340,7 +355,7 @@ final class JavaDriver {
     if (error instanceof DeadlockException) {
       return "deadlock";
     } else if (error instanceof NotAcquiredException) {
-      return "not-acquired";
+      return ((NotAcquiredException) error).reason().equals("superseded") ? "superseded" : "not-acquired";
     } else if (error instanceof LockLostException) {
       return "lost";
     } else if (error instanceof NotRecordedException) {

@@ -1,6 +1,7 @@
 """The driver for the Python client (../README.md). Each request runs in its own task."""
 
 import asyncio
+import contextlib
 import json
 import os
 import pathlib
@@ -191,6 +192,19 @@ class Driver:
 
         await loop.run_in_executor(ThreadPoolExecutor(1), run)
 
+    async def cancel_job(self, request):
+        async def work(_):
+            asyncio.current_task().cancel()
+            with contextlib.suppress(asyncio.CancelledError):
+                await asyncio.sleep(0)
+
+        name, overdue_after = request["name"], seconds(request.get("overdueAfterMs"))
+        if request["via"] == "once":
+            await self.client.once_async(name, "k", work, overdue_after=overdue_after)
+        else:
+            async with self.client.lock(name, overdue_after=overdue_after) as hold:
+                await work(hold)
+
     async def close(self, request):
         await self.client_of(request).close_async()
 
@@ -264,7 +278,7 @@ def code_of(error):
     if isinstance(error, NotRecorded):
         return "not-recorded"
     if isinstance(error, NotAcquired):
-        return "deadlock" if error.code == "deadlock" else "not-acquired"
+        return error.code if error.code in ("deadlock", "superseded") else "not-acquired"
     return "lost" if isinstance(error, LockLost) else "other"
 
 

@@ -126,4 +126,7 @@ const operations = {
   },
 };
 
-serve(operations, ({ code }) => ({ 75: "not-acquired", 90: "lost", 91: "lost" })[code] ?? "other");
+serve(operations, ({ code, message }) => {
+  if (code === 75 && message.includes("superseded")) return "superseded";
+  return { 75: "not-acquired", 90: "lost", 91: "lost" }[code] ?? "other";
+});

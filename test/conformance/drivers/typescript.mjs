@@ -125,6 +125,10 @@ const operations = {
     else await (via === "elect" ? holdfast.elect(name, work) : holdfast.withLock(name, options, work));
   },
   resume: abort,
+  async "cancel-job"({ id, name, via, overdueAfterMs }) {
+    const [options, work] = [{ overdueAfterMs, signal: signalOf(id) }, () => abort({ hold: id })];
+    await (via === "once" ? holdfast.once(name, "k", options, work) : holdfast.withLock(name, options, work));
+  },
   close: ({ client }) => clients.get(client).close(),
   async health({ client }) {
     const health = await clients.get(client).health();
@@ -163,7 +167,7 @@ const operations = {
 };
 
 serve(operations, ({ name, reason }) => {
-  if (reason === "deadlock") return "deadlock";
+  if (reason === "deadlock" || reason === "superseded") return reason;
   return (
     {
       NotAcquiredError: "not-acquired",

@@ -402,7 +402,7 @@ export const credentials: readonly Scenario[] = [
       writeFileSync(tokenFile, String(token));
 
       await succeeded(call);
-      expect((await scene.operator.lock(scene.name("a"))).note).toBe("k");
+      expect(await scene.operator.isDone(scene.name("a"), "k")).toBe(true);
     },
   },
 ];

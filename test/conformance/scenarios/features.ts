@@ -109,24 +109,20 @@ export const features: readonly Scenario[] = [
     },
   },
   {
-    title: "runs a job whose key equals the progress note of a failed job",
+    title: "keeps a checkpoint in the note apart from the keys of its jobs",
     needs: ["once"],
     async run(scene) {
       const name = scene.name("job");
       const failed = await scene.operator.compete(name);
       const { sessionId, claimId } = failed;
-      await scene.operator.request("POST", `claims/${claimId}:reserve-note`, {
-        sessionId,
-        note: "backfill",
-        once: true,
-      });
       await scene.operator.request("POST", `claims/${claimId}:note`, { sessionId, note: "monday" });
       await failed.release();
-      expect((await scene.operator.lock(name)).note).toBe("monday");
       const { client } = await scene.client();
-      const ran = async () => (await client.call("once", { name, key: "monday" }))["ran"];
+      const ran = async (key: string) => (await client.call("once", { name, key }))["ran"];
 
-      expect([await ran(), await ran()]).toEqual([true, false]);
+      expect([await ran("monday"), await ran("monday"), await ran("tuesday")]).toEqual([true, false, true]);
+
+      expect((await scene.operator.lock(name)).note).toBe("monday");
     },
   },
   {

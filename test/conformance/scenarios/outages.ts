@@ -40,7 +40,7 @@ export const outages: readonly Scenario[] = [
       proxy.isDown = false;
 
       await succeeded(call);
-      expect((await scene.operator.lock(scene.name("a"))).note).toBe("k");
+      expect(await scene.operator.isDone(scene.name("a"), "k")).toBe(true);
     },
   },
   {
@@ -104,7 +104,7 @@ export const outages: readonly Scenario[] = [
       await blocker.release();
 
       await Promise.all([call.reply, release.reply, ...rivals.map((rival) => rival.granted())]);
-      expect((await operator.lock(job)).note).toBe("k");
+      expect(await rivals[2]?.isDone("k")).toBe(true);
     },
   },
   {

@@ -1,6 +1,8 @@
 /** Each attempt of a job has one outcome, which is the same in every client. */
+import { randomUUID } from "node:crypto";
 import { expect } from "vitest";
 import { type Driver, succeeded } from "../driver.ts";
+import { Gateway, problem } from "../gateway.ts";
 import { longTtlMs, type Scenario, type Scene, shortTtlMs } from "../scene.ts";
 
 const monitored = { overdueAfterMs: 3_600_000 };
@@ -145,6 +147,74 @@ export const outcomes: readonly Scenario[] = [
       expect(await jobsOf(scene)).toMatchObject([
         { state: "ok", overdueAfterMs: 60_000, runs: [success, success, failure] },
       ]);
+    },
+  },
+  {
+    title: "counts no canceled job as a success, and runs it again",
+    needs: ["outcomes", "cancel"],
+    prepare: untilJobsAreSupported,
+    async run(scene) {
+      const { client } = await scene.client();
+
+      const canceled = await client.send("cancel-job", { name: scene.name("once"), via: "once" }).reply;
+      await runWork(scene, client, "once", { via: "once" });
+      await client.call("cancel-job", { name: scene.name("monitored"), via: "lock", ...monitored });
+
+      expect(canceled.error).toBe("not-recorded");
+      await expectOutcomes(scene, "once", ["terminated k", "succeeded k"]);
+      await expectOutcomes(scene, "monitored", ["terminated"]);
+      expect(await jobsOf(scene)).toMatchObject([{ state: "failing", lastOutcome: "terminated" }]);
+    },
+  },
+  {
+    title: "fails a scheduled call as superseded if a later time has started or succeeded",
+    needs: ["outcomes"],
+    prepare: untilJobsAreSupported,
+    async run(scene) {
+      const { operator } = scene;
+      const { client } = await scene.client();
+      const job = { name: scene.name("job"), via: "once", schedule: "* * * * *" };
+      const stuck = await operator.compete(job.name);
+      const waiting = client.send("work", job);
+      await scene.untilQueued(job.name);
+      const schedule = { expression: job.schedule, timeZone: "UTC", startedAtMs: Date.now() + 240_000 };
+
+      const later = await operator.compete(job.name, { schedule });
+      expect((await waiting.reply).error).toBe("superseded");
+
+      await stuck.release();
+      await later.granted();
+      const path = `claims/${later.claimId}`;
+      const attempt = { sessionId: later.sessionId, attemptId: randomUUID(), once: true };
+      const { jobKey } = await operator.request("POST", `${path}:start-attempt`, { ...attempt, schedule });
+      await operator.request("POST", `${path}:report`, { ...attempt, jobKey, outcome: "succeeded" });
+      await later.release();
+      expect((await client.send("work", job).reply).error).toBe("superseded");
+      await expectOutcomes(scene, "job", ["", "", `succeeded ${String(jobKey)}`, "skipped"]);
+    },
+  },
+  {
+    title: "waits for a new cluster to raise its version, and starts no job at an old one",
+    needs: ["once", "callbacks"],
+    prepare: untilJobsAreSupported,
+    async run(scene) {
+      const rejections = [
+        problem(409, "config-conflict", { reason: "version" }),
+        problem(422, "invalid", { errors: [{ path: "/once", unknown: true }] }),
+      ];
+
+      await Promise.all(
+        rejections.map(async (rejection) => {
+          const { client, gateway } = await Gateway.start(scene);
+          const job = { name: scene.name(`job-${rejection.status}`), key: "k" };
+          gateway.interceptStart = () => rejection;
+          expect((await client.send("once", job).reply)["message"]).toContain("0.9.0");
+
+          let starts = 0;
+          gateway.interceptStart = () => (starts++ === 0 ? rejection : undefined);
+          expect((await client.call("once", job))["ran"]).toBe(true);
+        }),
+      );
     },
   },
   {

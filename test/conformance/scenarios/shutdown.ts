@@ -23,8 +23,8 @@ async function startWork(scene: Scene, client: Driver, via: string, options: obj
   return call;
 }
 
-async function isRecorded({ operator, prefix }: Scene): Promise<boolean> {
-  return (await operator.lock(`${prefix}once`)).note === "k";
+function isRecorded({ operator, prefix }: Scene): Promise<boolean> {
+  return operator.isDone(`${prefix}once`, "k");
 }
 
 export const shutdown: readonly Scenario[] = [
@@ -51,7 +51,7 @@ export const shutdown: readonly Scenario[] = [
       for (const call of calls) await succeeded(call);
       for (const call of calls) expect(client.eventsOf(call)).toMatchObject([{ event: "working" }]);
       for (const rival of rivals.slice(1)) await rival.granted();
-      expect(await isRecorded(scene)).toBe(true);
+      expect(await rivals[3]?.isDone("k")).toBe(true);
       expect(await client.holds(open)).toBe(true);
       await client.release(open);
       for (const call of shutdowns) expect((await succeeded(call))["drained"]).toBe(true);
@@ -163,8 +163,7 @@ export const shutdown: readonly Scenario[] = [
       await client.call("resume", { hold: job.id });
 
       await succeeded(job);
-      await rival.granted();
-      expect(await isRecorded(scene)).toBe(true);
+      expect(await rival.isDone("k")).toBe(true);
     },
   },
   {

@@ -71,7 +71,8 @@ class Rollout {
     expect(await successor.submit([...this.#jobOf(day), ...this.orders])).toEqual([]);
     if (isScheduled) await until(() => backend.reads >= reads + 2);
     const invoices = backend.writesUnder(`invoices/${day}/`);
-    expect((await this.operator.lock("invoices")).note).toBe(day);
+    const { items } = await this.operator.request("GET", "history?name=invoices");
+    expect(items).toContainEqual(expect.objectContaining({ outcome: "succeeded", jobKey: day }));
     expect(new Set(invoices).size, "an unfinished job was recorded").toBe(customers);
     expect([customers, customers + interruptedAfter], "a job repeated").toContain(invoices.length);
   }

@@ -99,6 +99,7 @@ func emit(r request, line fields) {
 }
 
 func kindOf(err error) string {
+	var rejection *holdfast.Error
 	switch {
 	case errors.Is(err, holdfast.ErrNotRecorded):
 		return "not-recorded"
@@ -108,6 +109,8 @@ func kindOf(err error) string {
 		return "lost"
 	case errors.Is(err, context.Canceled):
 		return "cancelled"
+	case errors.Is(err, holdfast.ErrLocked) && errors.As(err, &rejection) && rejection.Reason == "superseded":
+		return "superseded"
 	case errors.Is(err, holdfast.ErrLocked):
 		return "not-acquired"
 	}
@@ -163,6 +166,8 @@ func handle(r request, c *call) (result fields, err error) {
 		return nil, nest(r, c)
 	case "work":
 		return nil, work(r, c)
+	case "cancel-job":
+		return nil, cancelJob(r, c)
 	case "close":
 		return nil, clientOf(r).Close()
 	case "health":
@@ -346,6 +351,18 @@ func work(r request, c *call) error {
 		r.Key = "k"
 	}
 	_, err := client.Once(background, r.Name, r.Key, run, options...)
+	return err
+}
+
+func cancelJob(r request, c *call) error {
+	run := func(context.Context, *holdfast.Lock) error {
+		c.cancel()
+		return nil
+	}
+	if r.Via == "lock" {
+		return client.WithLock(c.ctx, r.Name, run, holdfast.OverdueAfter(duration(r.OverdueAfterMs)))
+	}
+	_, err := client.Once(c.ctx, r.Name, "k", run)
 	return err
 }
 
