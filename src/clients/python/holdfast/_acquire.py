@@ -29,7 +29,7 @@ from ._errors import (
 from ._lease import deadline_of
 from ._loss import MAX_HOLD, session_ended
 from ._places import Place, Places, Submission
-from ._reports import Reporter
+from ._reporter import Reporter
 from ._runtime import Runtime
 from ._session import Session
 from ._transport import Abandoned

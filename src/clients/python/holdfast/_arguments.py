@@ -9,24 +9,9 @@ import numbers
 import unicodedata
 import urllib.parse
 from datetime import timedelta
-from typing import (
-    TYPE_CHECKING,
-    Any,
-    Callable,
-    Iterable,
-    Mapping,
-    NamedTuple,
-    SupportsFloat,
-    TypeVar,
-    Union,
-    cast,
-)
+from typing import Any, Callable, Iterable, Mapping, NamedTuple, SupportsFloat, TypeVar, Union, cast
 
 from ._errors import Json
-
-if TYPE_CHECKING:
-    from ._reports import Reporter
-    from ._runtime import Runtime
 
 Duration = Union[float, timedelta]
 Resource = Union[str, Mapping[str, Any]]
@@ -45,7 +30,7 @@ class Target(NamedTuple):
     schedule: Json | None = None  # Lets a standby supersede those that wait for an earlier scheduled time.
     overdue_after_ms: int | None = None  # Set for a monitored job.
     keeps_error: bool = False
-    create_reporter: Callable[[Runtime, Target], Reporter] | None = None  # Called for each acquire.
+    create_reporter: Callable[[Any, Target], Any] | None = None  # Gives each acquire its Reporter.
 
     @property
     def name(self) -> str:

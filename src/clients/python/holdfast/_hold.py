@@ -24,7 +24,8 @@ from ._loss import CLOSED, NOT_ACQUIRED, RELEASED, Loss
 from ._outcomes import has_term_failed, outcome_of
 from ._owners import Caller, Owner, Registry, current_caller, identify
 from ._pairing import Pair, PairedExit, pair_for
-from ._reports import Reporter, delivery_of
+from ._reporter import Reporter
+from ._reports import delivery_of
 from ._runtime import Lifecycle, Runtime
 from ._session import Session
 
