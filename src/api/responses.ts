@@ -92,7 +92,12 @@ const lease = {
 
 const grants = listOf(shape({ role: { type: "string", enum: roles }, names: text }));
 
-const holder = { claimId: text, sessionRef, label: text, fence, heldMs: count, metadata: strings } as const;
+const holder = { claimId: text, sessionRef, label: text, heldMs: count, metadata: strings } as const;
+const holderFence = {
+  ...fence,
+  description:
+    "Fencing token. A list omits it while the grant has not reached its client, and can still be canceled.",
+} as const;
 const queued = { claimId: text, sessionRef, label: text, waitedMs: count } as const;
 const metadataOmitted = {
   type: "boolean",
@@ -153,7 +158,7 @@ const holderLease = {
       },
     },
   ),
-  description: "The lease of the holder's session. Absent in lists, and for a Redis key.",
+  description: "The lease of the claim's session. Absent in lists, and for a Redis key.",
 } as const;
 const waitedMs = {
   ...count,
@@ -372,6 +377,7 @@ export const responseSchemas = {
       state: { type: "string", enum: ["free", "held", "delayed"] },
       holders: listOf(
         shape(holder, {
+          fence: holderFence,
           token,
           owner: text,
           metadataOmitted,
@@ -386,7 +392,7 @@ export const responseSchemas = {
     },
     {
       mode,
-      queue: listOf(shape({ ...queued, mode }, { token, owner: text, standby })),
+      queue: listOf(shape({ ...queued, mode }, { token, owner: text, standby, lease: holderLease })),
       waitedMs,
       blockedOn,
       availableInMs,
@@ -449,6 +455,7 @@ export const responseSchemas = {
         shape(
           { ...holder, permits: count },
           {
+            fence: holderFence,
             token,
             slots,
             owner: text,
@@ -464,7 +471,9 @@ export const responseSchemas = {
       revision,
     },
     {
-      queue: listOf(shape({ ...queued, permits: count }, { token, owner: text, standby })),
+      queue: listOf(
+        shape({ ...queued, permits: count }, { token, owner: text, standby, lease: holderLease }),
+      ),
       waitedMs,
       blockedOn,
       handBacks,
@@ -554,7 +563,7 @@ export const responseSchemas = {
       busyPercent: {
         ...count,
         description:
-          "Median utilization of the leader's event loop or of its CPU quota, whichever is higher. All figures cover about the last 10 s.",
+          "Median share of time in which the leader's event loop worked or its cgroup was throttled. All figures cover about the last 10 s.",
       },
       millicores: { ...count, description: "CPU time that the leader's process used." },
       requestsPerSecond: {

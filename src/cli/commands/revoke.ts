@@ -13,6 +13,7 @@ import type {
   LockView,
   SemaphoreView,
 } from "../../api/types.ts";
+import { present } from "../../base/assert.ts";
 import { printable } from "../../base/printable.ts";
 import { olderLeader, sendWithFallback } from "../../clients/typescript/protocol/index.ts";
 import { mustSucceed } from "../api-failure.ts";
@@ -88,7 +89,7 @@ async function revokeUnlisted(revocation: Revocation, claimId: string): Promise<
 
 async function revokeHold({ client, name, options, output }: Revocation, holder: Holder): Promise<void> {
   const { reason, in: inMs = 0, holderIsGone } = options;
-  const { fence } = holder;
+  const fence = present(holder.fence, "the holder's fencing token");
   // Rejects the holder of a Redis key, with the command that deletes the key.
   const claimId = claimIdOf(holder.claimId);
   const body = { reason, inMs, holderIsGone };

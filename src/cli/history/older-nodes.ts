@@ -59,8 +59,14 @@ function claimsOn(view: LockView | SemaphoreView, nowMs: number): readonly LiveC
         ? { lock: view.lock, mode: "mode" in one ? one.mode : (view.mode ?? "exclusive") }
         : { semaphore: view.semaphore, permits: "permits" in one ? one.permits : 1 };
     const who = { resources: [resource], label, ...(token !== undefined && { token }), claimId, sessionRef };
-    return "fence" in one
-      ? { state: "held", ...who, fence: one.fence, heldSince: ago(one.heldMs), heldMs: one.heldMs }
+    return "heldMs" in one
+      ? {
+          state: "held",
+          ...who,
+          ...(one.fence !== undefined && { fence: one.fence }),
+          heldSince: ago(one.heldMs),
+          heldMs: one.heldMs,
+        }
       : { state: "waiting", ...who, requestedAt: ago(one.waitedMs), waitedMs: one.waitedMs };
   });
 }

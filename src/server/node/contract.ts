@@ -243,6 +243,8 @@ export interface HoldfastNode {
    * all earlier terms knows which grants are being canceled. Any other node returns `not-leader`.
    */
   reserveGrants(fences: readonly number[]): GrantReservation | PendingCancellation | NotLeading;
+  /** Returns the fencing tokens whose grants the leader may still cancel, or is canceling. Reserves none. */
+  undeliveredAmong(fences: readonly number[]): readonly number[] | NotLeading;
   /**
    * Must be called when a response about this claim is written. The client then counts as connected, and a
    * waiting claim gets a new grace period in which to poll.

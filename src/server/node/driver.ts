@@ -332,6 +332,10 @@ class Driver implements NodeDriver {
     return this.#leaderTerm?.reserveGrants(fences) ?? this.#notLeadingNow();
   }
 
+  undeliveredAmong(fences: readonly number[]): ReturnType<HoldfastNode["undeliveredAmong"]> {
+    return this.#leaderTerm?.undeliveredAmong(fences) ?? this.#notLeadingNow();
+  }
+
   recordResponded(claimId: string): void {
     const claim = this.#state.claims.get(claimId);
     if (claim !== undefined && this.#leaderTerm !== undefined) {

@@ -301,6 +301,11 @@ export class LeaderTerm {
     return this.#undelivered.reserve(fences);
   }
 
+  undeliveredAmong(fences: readonly number[]): ReturnType<HoldfastNode["undeliveredAmong"]> {
+    if (this.#state.revision < this.#raft.termStartIndex) return this.#deps.notLeadingNow();
+    return this.#undelivered.among(fences);
+  }
+
   /** A waiter can be granted before its cancellation is applied, so that grant is canceled in turn. */
   #recordGrants(changes: readonly ClaimChange[], revision: number): void {
     for (const change of changes) this.#undelivered.recordChange(change, revision);

@@ -68,6 +68,11 @@ export class UndeliveredGrants {
     return { kind: "reserved", settle: (isSent) => this.#settle(grants, isSent) };
   }
 
+  /** See `HoldfastNode.undeliveredAmong`. */
+  among(fences: readonly number[]): readonly number[] {
+    return fences.filter((fence) => this.#byFence.get(fence) !== undefined);
+  }
+
   #settle(grants: readonly UndeliveredGrant[], isSent: boolean): void {
     for (const grant of grants) {
       grant.reservations--;

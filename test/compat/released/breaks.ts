@@ -37,6 +37,10 @@ const listed = [
     types: ["holdfast/fencing.createFenceGuard.(0)", "holdfast/fencing.createFenceGuard.(0).store"],
     programs: ["guarded-server.ts"],
   },
+  {
+    step: "omit a holder's `fence`",
+    surface: ["Lock.holders[].fence is now optional", "Semaphore.holders[].fence is now optional"],
+  },
 ] as const satisfies readonly Break[];
 
 export const breaks: readonly Break[] = listed;

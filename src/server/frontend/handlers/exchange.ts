@@ -172,6 +172,9 @@ interface ReadQuery {
   readonly consistency?: "linearizable" | "stale";
 }
 
+/** The routes that show many clients' grants, and deliver none. */
+const listRoutes: ReadonlySet<RouteId> = new Set(["list-locks", "list-semaphores", "get-oldest"]);
+
 export class Exchange<Id extends RouteId = RouteId> {
   readonly context: HttpContext;
   readonly request: HttpRequest<Id>;
@@ -456,7 +459,13 @@ export class Exchange<Id extends RouteId = RouteId> {
     // Serialize before ending the request, so that the client still gets a 500 if serialization fails.
     this.guard(() => {
       const json = JSON.stringify(body);
-      if (this.#isAdmitted(json)) this.respondUngated(status, json, named);
+      const isList = listRoutes.has(this.routeId) && !this.#isStaleRead;
+      const admitted = isList
+        ? this.#gate.withoutUndelivered(json)
+        : this.#isAdmitted(json)
+          ? json
+          : undefined;
+      if (admitted !== undefined) this.respondUngated(status, admitted, named);
     });
   }
 

@@ -72,6 +72,19 @@ export class GrantGate {
     }
   }
 
+  /**
+   * For a list, which must neither wait for cancellations nor prevent them. Returns the body without the fencing
+   * tokens of undelivered grants, or undefined if the gate has sent another response.
+   */
+  withoutUndelivered(json: string): string | undefined {
+    const fences = fencesIn(json);
+    const undelivered = fences.length === 0 ? [] : this.#exchange.node.undeliveredAmong(fences);
+    if ("kind" in undelivered) return void this.#exchange.sendTermEnded(undelivered);
+    if (undelivered.length === 0) return json;
+    const omitted = new Set(undelivered);
+    return json.replace(/,"fence":(\d+)/g, (field, fence) => (omitted.has(Number(fence)) ? "" : field));
+  }
+
   #waitFor(cancellation: PendingCancellation): void {
     const exchange = this.#exchange;
     const respondAgain = this.#respondAgain ?? (() => exchange.sendUnapplied({ kind: "indeterminate" }));

@@ -194,7 +194,7 @@ function holderRow(holder: HolderView): PageRow {
         revoke && under(`will be revoked in ${duration(revoke.leftMs)}: `, untrustedText(revoke.reason)),
         under(ownerLabel(holder)),
         under(notes),
-        under(`fencing token ${fence}`),
+        fence === undefined ? undefined : under(`fencing token ${fence}`),
       ],
       [duration(heldMs), "permits" in holder ? under(formatPermits(holder as PermitHolderView)) : undefined],
     ],

@@ -11,7 +11,6 @@ const inBatch = (...operations: readonly object[]) => ({ body: { operations } })
 const reads = [
   ["GET /v1/claims/waiter", {}],
   ["GET /v1/locks/a", {}],
-  ["GET /v1/locks", {}],
   [`GET /v1/sessions/${sessionId}`, {}],
   [`GET /v1/sessions/${sessionId}/claims`, {}],
   ["POST /v1/batch", inBatch({ op: "get", claimId: "waiter" })],
@@ -65,6 +64,52 @@ describe.each(reads)("%s", (line, options) => {
     fixture.settle();
 
     expect([showsHeld(read, "waiter"), fixture.claimState("waiter")]).toEqual([true, "held"]);
+  });
+});
+
+describe.each(["GET /v1/locks", "GET /v1/oldest"])("%s", (line) => {
+  const listed = ({ text = "" }: Call) => {
+    const { items, held = items } = JSON.parse(text);
+    return held[0].holders[0];
+  };
+
+  it("lists an undelivered grant without its fencing token, and does not keep it", () => {
+    const leader = new BusyLeader().contend("holder", "waiter");
+    const { fixture } = leader;
+    fixture.release(sessionId, "holder");
+    fixture.settle();
+    const read = leader.send(line);
+    leader.finish();
+
+    fixture.node.abandon("waiter");
+    fixture.settle();
+
+    expect(listed(read).claimId).toBe("waiter");
+    expect([listed(read).fence, fixture.claimState("waiter")]).toEqual([undefined, "ended"]);
+  });
+
+  it("does not wait for a cancellation", () => {
+    const leader = new BusyLeader().contend("holder", "waiter", "next");
+    const read = leader.send(line);
+    leader.isBusy = true;
+    grantToDisconnected(leader);
+
+    leader.drain();
+
+    expect([read.status, showsHeld(read, "waiter")]).toEqual([200, false]);
+  });
+
+  it("shows the fencing token of a delivered grant", () => {
+    const leader = new BusyLeader().contend("holder", "waiter");
+    leader.fixture.release(sessionId, "holder");
+    leader.fixture.settle();
+    leader.send("GET /v1/claims/waiter");
+    leader.finish();
+
+    const read = leader.send(line);
+    leader.finish();
+
+    expect(showsHeld(read, "waiter")).toBe(true);
   });
 });
 

@@ -98,7 +98,7 @@ export function lockView(lock: LiveLock, view: View, budget: ResponseBudget, fen
   return {
     ...summary,
     holders: withLeases(summary.holders, view),
-    queue,
+    queue: withLeases(queue, view),
     ...blockedOnOf(lock, budget),
     ...(isDelayed ? delayedBy(lock, view) : undefined),
     ...handBacksOf(lock, view),
@@ -148,7 +148,7 @@ export function semaphoreView(
   return {
     ...summary,
     holders: withLeases(summary.holders, view),
-    queue,
+    queue: withLeases(queue, view),
     ...blockedOnOf(semaphore, budget),
     ...handBacksOf(semaphore, view),
   };
@@ -168,7 +168,7 @@ function blockedOnOf(resource: LiveResource, budget: ResponseBudget): Pick<LockV
 }
 
 /** Shows whether a holder is alive, even to a caller that may not read sessions. */
-function withLeases<Holder extends HolderView>(
+function withLeases<Holder extends Pick<HolderView, "sessionRef" | "lease">>(
   holders: readonly Holder[],
   { state, clusterTimeMs }: View,
 ): readonly Holder[] {
