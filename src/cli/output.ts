@@ -110,7 +110,7 @@ export function properties(
   fields: Readonly<Record<string, string | number | undefined | readonly string[]>>,
 ): string {
   const rows = Object.entries(fields).flatMap(([name, value = []]) =>
-    [value].flat().map((one) => [name, printable(String(one))]),
+    [value].flat().map((one) => [name, String(one)]),
   );
   return aligned(rows).join("\n");
 }
@@ -121,7 +121,7 @@ export function aligned(rows: readonly (readonly string[])[]): readonly string[]
   const widths = (rows[0] ?? []).map((_, column) => widthOf(column));
   return rows.map((row) =>
     row
-      .map((cell, column) => cell.padEnd(widths[column] ?? 0))
+      .map((cell, column) => printable(cell).padEnd(widths[column] ?? 0))
       .join("  ")
       .trimEnd(),
   );

@@ -7,7 +7,16 @@ import type { HolderView } from "../api/types.ts";
 import { type Explanation, type NextStep, operandOf, those } from "./explanation.ts";
 import { longWaitMs, type NamedView } from "./facts.ts";
 import { counted, duration, listed, number } from "./format.ts";
-import { describeLiveness, goneStep, isRenewalOverdue, livenessOf, mayBeGone, whoIs } from "./liveness.ts";
+import {
+  describeLiveness,
+  goneSessionStep,
+  goneStep,
+  isRenewalOverdue,
+  livenessOf,
+  mayBeGone,
+  silentWaiterStep,
+  whoIs,
+} from "./liveness.ts";
 import { describeChain, sessionWaitsIn, type WaitChain, waitChainOf } from "./wait-chain.ts";
 
 export interface Findings extends Pick<Explanation, "state" | "summary" | "details" | "steps"> {
@@ -71,9 +80,9 @@ function isWaiting({ chain }: Hold): boolean {
   return chain.links.length > 0 || chain.end === "hidden";
 }
 
-/** A holder that waits is a victim, however long it has been silent. */
+/** A named holder that waits has a running step, however long ago it has renewed. */
 function isAbandoned(hold: Hold): boolean {
-  return mayBeGone(hold.holder) && !isWaiting(hold);
+  return isWaiting(hold) ? livenessOf(hold.holder) === "silent" : mayBeGone(hold.holder);
 }
 
 function isStuck({ holder, chain: { links, end } }: Hold): boolean {
@@ -133,9 +142,15 @@ function stepsFor(item: NamedView, holds: readonly Hold[], missing: number): rea
   const abandoned = holds.filter(isAbandoned);
   // Each holder of a lock is a cause. Of a semaphore's holders, only as many as the waiter needs are.
   const causes = "lock" in item ? abandoned : fewestWith(missing, abandoned);
-  const gone = causes.slice(0, commandsMax).map(({ holder }) => goneStep(name, holder));
+  const [waiter] = item.queue ?? [];
+  if (waiter !== undefined && livenessOf(waiter) === "silent") return [silentWaiterStep(waiter)];
+  const gone = causes
+    .slice(0, commandsMax)
+    .map((hold) => (isWaiting(hold) ? goneSessionStep(hold.holder) : goneStep(name, hold.holder)));
   if (permitsOf(causes) >= missing) return gone;
-  const chains = holds.filter(isWaiting).map((hold) => chainStep(name, hold));
+  const chains = holds
+    .filter((hold) => isWaiting(hold) && !isAbandoned(hold))
+    .map((hold) => chainStep(name, hold));
   const distinct = [...new Map(chains.map((step) => [step.command, step])).values()];
   // One revoke may break several cycles.
   const cycleBreak = distinct.find(({ command }) => command?.startsWith("holdfast revoke"));
@@ -177,7 +192,7 @@ function chainStep(name: string, { holder, chain: { links, end } }: Hold): NextS
   return chosen === name
     ? {
         text: `To break the cycle, revoke one hold, which interrupts the work of ${whoIs(holder)}. Then make the clients acquire their locks in the same order.`,
-        command: `holdfast revoke ${operandOf(name)} --fence ${holder.fence} --reason deadlock`,
+        command: `holdfast revoke ${operandOf(name)} --fence ${holder.fence ?? "FENCE"} --reason deadlock`,
       }
     : { text: "One revoke breaks the cycle.", command: `holdfast why ${operandOf(chosen)}` };
 }
@@ -189,6 +204,6 @@ function hangStep(name: string, holder: HolderView): NextStep {
     };
   return {
     text: `The holder ${livenessOf(holder) === "alive" ? "is" : "may be"} alive, so first check whether it is making progress. If it hangs, stop its process, or revoke the hold, which interrupts its work.`,
-    command: `holdfast revoke ${operandOf(name)} --fence ${holder.fence} --reason hangs`,
+    command: `holdfast revoke ${operandOf(name)} --fence ${holder.fence ?? "FENCE"} --reason hangs`,
   };
 }

@@ -1,4 +1,5 @@
 /** The form of an explanation, which `holdfast why` and the status page both show. Pure. */
+import { shellQuote } from "../base/shell-quote.ts";
 
 /** All strings may contain clients' text, which the caller must render as untrusted. */
 export interface Explanation {
@@ -30,7 +31,7 @@ export interface ExplanationClock {
 
 /** Returns the name as a command's operand. The cluster trims the space that keeps it from being an option. */
 export function operandOf(name: string): string {
-  return /^\w[\w@%+=:,./-]*$/.test(name) ? name : `'${name.replace(/^-/, " -").replaceAll("'", `'\\''`)}'`;
+  return /^\w[\w@%+=:,./-]*$/.test(name) ? name : shellQuote(name.replace(/^-/, " -"));
 }
 
 /** Drops the entries whose condition does not hold. */

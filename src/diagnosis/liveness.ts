@@ -7,6 +7,9 @@ export type Liveness = "alive" | "idle" | "silent" | "unknown";
 
 type Client = Partial<Pick<BlockerView, "label" | "sessionRef" | "token">>;
 
+/** A holder or a waiter. */
+type Leased = Pick<HolderView, "lease">;
+
 /** An older renewal does not show that the holder is alive. With a long TTL, healthy holders renew less often. */
 const recentMs = 15_000;
 
@@ -20,7 +23,7 @@ export function whoIs({ label, sessionRef, token }: Client): string {
  * A named holder keeps its locks between steps, so its silence proves nothing. Cluster time stands still during an
  * outage, so only a renewal under the current leader is as recent as it seems.
  */
-export function livenessOf(holder: HolderView): Liveness {
+export function livenessOf(holder: Leased): Liveness {
   const { lease } = holder;
   if (lease === undefined) return "unknown";
   const silentMs = lease.ttlMs - lease.expiresInMs;
@@ -29,7 +32,7 @@ export function livenessOf(holder: HolderView): Liveness {
   return silentMs <= recentMs && lease.renewed === true ? "alive" : "unknown";
 }
 
-export function isRenewalOverdue({ lease }: HolderView): boolean {
+export function isRenewalOverdue({ lease }: Leased): boolean {
   return lease !== undefined && lease.expiresInMs < lease.ttlMs / 2;
 }
 
@@ -53,9 +56,24 @@ export function describeLiveness(holder: HolderView): string | undefined {
   }[livenessOf(holder)];
 }
 
-export function goneStep(name: string, holder: Client & { readonly fence: number }): NextStep {
+export function goneStep(name: string, holder: Client & Pick<HolderView, "fence">): NextStep {
   return {
     text: `Wait for the lease, because ${whoIs(holder)} may still be alive. Only if you are sure that it has stopped, free the lock now. Otherwise the lock would have two holders.`,
-    command: `holdfast revoke ${operandOf(name)} --fence ${holder.fence} --holder-is-gone --reason stopped`,
+    command: `holdfast revoke ${operandOf(name)} --fence ${holder.fence ?? "FENCE"} --holder-is-gone --reason stopped`,
+  };
+}
+
+/** A revoke would leave the holder's wait in place, and it would get that resource next. */
+export function goneSessionStep(holder: Client): NextStep {
+  return {
+    text: `Wait for the lease, because ${whoIs(holder)} may still be alive. Only if you are sure that it has stopped, end its session now, with its holds and its waits. Otherwise its locks would have two holders.`,
+    command: `holdfast session kill ${holder.sessionRef} --holder-is-gone --reason stopped`,
+  };
+}
+
+export function silentWaiterStep(waiter: Client): NextStep {
+  return {
+    text: `The first waiter, ${whoIs(waiter)}, is not renewing its lease, and may have died. Revoke no hold for it. Wait until its lease expires, or end its session, and then check again.`,
+    command: `holdfast session kill ${waiter.sessionRef} --reason silent`,
   };
 }

@@ -6,7 +6,7 @@ import { resourceNameOf } from "../api/names.ts";
 import type { BlockerView, HolderView, WaitsForView } from "../api/types.ts";
 import { longWaitMs, type NamedView } from "./facts.ts";
 import { duration, listed } from "./format.ts";
-import { whoIs } from "./liveness.ts";
+import { livenessOf, whoIs } from "./liveness.ts";
 
 export interface WaitChain {
   /** Starts with the holder's own wait. Empty if it waits for nothing, or for a resource that is not shown. */
@@ -19,12 +19,12 @@ interface Link extends Pick<WaitsForView, "waitedMs" | "availableInMs"> {
   readonly name: string;
   readonly isSemaphore: boolean;
   readonly isGuess: boolean;
-  readonly blockedBy: readonly BlockerView[];
+  readonly blockedBy: readonly (BlockerView & Pick<HolderView, "lease">)[];
 }
 
 const blockersShown = 8;
 
-/** The waits without an owner, by session. */
+/** The long waits without an owner, by session. */
 export type SessionWaits = ReadonlyMap<string, readonly Link[]>;
 
 export function sessionWaitsIn(awaited: readonly NamedView[]): SessionWaits {
@@ -34,6 +34,8 @@ export function sessionWaitsIn(awaited: readonly NamedView[]): SessionWaits {
     for (const { sessionRef, owner, standby, waitedMs } of item.queue ?? []) {
       const known = waits.get(sessionRef) ?? [];
       if (owner !== undefined || standby === true || known.at(-1)?.name === name) continue;
+      // A session with many threads nearly always has a short wait.
+      if (waitedMs < longWaitMs) continue;
       waits.set(sessionRef, [
         ...known,
         { name, waitedMs, blockedBy, isSemaphore: "semaphore" in item, isGuess: true },
@@ -52,11 +54,12 @@ export function waitChainOf(origin: string, holder: HolderView, waits: SessionWa
     // A cycle that leaves out the origin.
     if (links.some(({ name }) => name === link.name)) return { links, end: "holder" };
     links.push(link);
+    // A silent holder is the cause, whatever it waits for.
+    if (link.name !== origin && link.blockedBy.some((one) => livenessOf(one) === "silent"))
+      return { links, end: "holder" };
     client = nextWaiterOf(link, waits);
     if (link.name === origin) return { links, end: client === undefined ? "holder" : "cycle" };
   }
-  // A session with many threads nearly always has a short wait.
-  if (links[0]?.isGuess === true && links[0].waitedMs < longWaitMs) return { links: [], end: "holder" };
   return { links, end: client?.waiting === true ? "hidden" : "holder" };
 }
 
@@ -84,7 +87,7 @@ export function describeChain({ links, end }: WaitChain): readonly string[] {
     const subject = links.length === 0 ? "The holder" : "That client";
     return [
       ...waits,
-      `${subject} is waiting for a resource that is not shown. You may lack the read role for it.`,
+      `${subject} is waiting for a resource that is not shown, because you lack the read role for it or the chain is too long.`,
     ];
   }
   return [

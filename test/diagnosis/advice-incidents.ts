@@ -1,7 +1,10 @@
 /** The incidents for `advice.ts`. A seed varies their sizes, and the order in which culprits and bystanders arrive. */
+import { expect } from "vitest";
 import type { ClaimView, LockView, SemaphoreView } from "../../src/api/types.ts";
 import { present } from "../../src/base/assert.ts";
 import { memberName } from "../../src/base/identity.ts";
+import { fetchExplanation } from "../../src/cli/commands/why.ts";
+import { createHttpClient } from "../../src/cli/http-client.ts";
 import { type TestMember, urlOf } from "../../src/testing/member.ts";
 import { runToEnd } from "../support/virtual/run.ts";
 import type { Incident, Truth } from "./advice.ts";
@@ -46,6 +49,9 @@ function waitOf(site: Site, { claim: { claimId } }: { readonly claim: ClaimView 
     );
   };
 }
+
+const connect = (site: Site) =>
+  createHttpClient({ endpoints: site.endpoints, timeoutMs: 10_000, host: site.hostWithAccessTo("*") });
 
 const setCapacity = (site: Site, name: string, capacity: number) =>
   site.request("PUT", `/v1/semaphores/${name}`, { capacity });
@@ -143,6 +149,39 @@ export const waitIncidents: Readonly<Record<string, Incident>> = {
       await claim(site, "waiter", [`db/${length}`]);
       await site.advance(longMs);
       return { size: waitOf(site, present(links[0], "a link")), mentions: ["culprit"], names: ["db/1"] };
+    },
+  },
+  "dead holder that waits": {
+    async cause(site, random) {
+      const hasOwner = random.chance(0.5);
+      // Names decide which hold of a cycle would be revoked.
+      const [held, awaited] = random.chance(0.5) ? ["orders", "stock"] : ["stock", "orders"];
+      const healthy = await claim(site, "healthy", [awaited], { hasOwner });
+      const culprit = await claim(site, "culprit", [held], { ...dead, hasOwner });
+      await culprit.acquire([awaited]);
+      // The cluster would reject a cycle of claims with owners.
+      const waiter = hasOwner
+        ? await claim(site, "waiter", [held])
+        : { claim: present(await healthy.acquire([held]), "the healthy client's wait") };
+      await site.advance(silentMs);
+      const isWaiting = async () => (await site.request<LockView>("GET", `/v1/locks/${awaited}`)).queueLength;
+      return {
+        size: async () => (await isWaiting()) + (await waitOf(site, waiter)()),
+        mentions: ["culprit"],
+        neverMentions: /revoke one hold|revoke the hold/,
+        names: [held, awaited],
+        repair: () => site.advance(dead.ttlMs),
+      };
+    },
+  },
+  "short waits of two servers' unrelated requests": {
+    async cause(site) {
+      const [one, two] = [await claim(site, "web-1", ["user/1"]), await claim(site, "web-2", ["user/2"])];
+      const waiter = { claim: present(await one.acquire(["user/2"]), "a wait") };
+      await two.acquire(["user/1"]);
+      const { steps, details } = await site.until(fetchExplanation(connect(site), "user/1"));
+      expect(JSON.stringify([steps, details])).not.toContain("deadlock");
+      return { size: waitOf(site, waiter), mentions: [], repair: two.close };
     },
   },
   "deadlock without owners": {

@@ -2,6 +2,7 @@
 import { execFileSync } from "node:child_process";
 import { describe, expect, it } from "vitest";
 import type { HolderView, JobView, LockView, SemaphoreView } from "../../src/api/types.ts";
+import { printable } from "../../src/base/printable.ts";
 import { explainName } from "../../src/diagnosis/explain.ts";
 import { operandOf } from "../../src/diagnosis/explanation.ts";
 
@@ -99,11 +100,16 @@ describe("a lock's explanation", () => {
     ]);
   });
 
-  it.each(["a b", "it's", "$(false);`false`", "-rf", "~", "*"])("quotes the name %s for a shell", (name) => {
-    const word = execFileSync("sh", ["-c", `printf %s ${operandOf(name)}`], { encoding: "utf8" });
+  it.each(["a b", "it's", "$(false);`false`", "-rf", "~", "*", "a\u200f\u202eb"])(
+    "quotes the name %j for a shell",
+    (name) => {
+      const word = execFileSync("sh", ["-c", `printf %s ${printable(operandOf(name))}`], {
+        encoding: "utf8",
+      });
 
-    expect([word.trim(), word.startsWith("-")]).toEqual([name, false]);
-  });
+      expect([word.trim(), word.startsWith("-")]).toEqual([name, false]);
+    },
+  );
 });
 
 describe("a lock with live holders", () => {
