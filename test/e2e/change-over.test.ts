@@ -95,7 +95,8 @@ it("securing a running cluster causes no lock loss and requires no client restar
   expect((await token("--new-secret")).code).toBe(0);
   writeSecurity("{ tls: tls }");
   for (const node of cluster.nodes) node.signal("SIGHUP");
-  const requiresTls = async (url: string): Promise<boolean> => (await fetch(`${url}/livez`)).status === 426;
+  const requiresTls = async (url: string): Promise<boolean> =>
+    (await fetch(`${url}/v1/cluster`)).status === 426;
   for (const url of cluster.urls)
     await eventually(
       () => requiresTls(url),

@@ -1,4 +1,5 @@
-# Prometheus alerting rules for Holdfast. Use one job per cluster. The thresholds are starting points.
+# Prometheus alerting rules for Holdfast. Use one job per cluster, with a scrape_interval of at most 15s: the ranges of
+# one minute must span several scrapes. The thresholds are starting points.
 groups:
   - name: holdfast
     rules:

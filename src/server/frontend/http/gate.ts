@@ -35,7 +35,8 @@ export function checkRequest(
   const identified = (isProbe ? identifyWithoutSlot : identifyCaller)(options, message);
   const caller = callerOf(identified);
   const rejected = (problem?: Problem): Authorization => ({ caller, problem, needsConfirmedRead: false });
-  if ("problem" in identified && identified.problem.code === "tls-required")
+  // A health check needs no TLS, because its handshake would wait behind those of new clients.
+  if (!isProbe && "problem" in identified && identified.problem.code === "tls-required")
     return rejected(identified.problem);
   if (!hasOneHost(message)) return rejected(needsOneHost);
   const problem =

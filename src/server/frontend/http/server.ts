@@ -36,6 +36,7 @@ export async function createHttpServer(
   const intake = new Intake({
     ...realLoop,
     after: realHost.after,
+    nextTick: (run) => process.nextTick(run),
     busyMs: () => performance.eventLoopUtilization().active,
     leaderTerm: () => leaderTermOf(options),
     isLeaderShortOfCpu: () => options.node()?.isLeaderShortOfCpu === true,

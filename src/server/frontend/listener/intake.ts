@@ -12,12 +12,18 @@ import { LinkedList, type ListNode } from "../../../base/linked-list.ts";
 const acceptSliceMs = 50;
 /** Each blocks the event loop for a millisecond or more. */
 const handshakesPerIteration = 4;
-/** While a request to open a session has been pending for this long, handshakes start only at the floor. */
+/** While a request to open a session has been pending for this long, handshakes get only their share. */
 const slowOpeningMs = 300;
 /** If the event loop was busy for less of that time, the request has waited for a disk or the network. */
 const busyShareMin = 0.5;
-/** The longest pause between new clients' handshakes. A holder of an older release looks like one of them. */
-const floorPauseMs = 200;
+/**
+ * The share of time that new clients' handshakes keep, whoever causes the load. A handshake has no access token yet,
+ * and may be that of a holder that renews without a library.
+ */
+const handshakeShareMin = 0.1;
+/** A throttled process stalls in few handshakes, so their mean time needs many samples. */
+const costSamples = 128;
+const pauseMsMax = 200;
 /** A backlog that lasts longer is not a burst. Its oldest clients are about to give up, so the newest go first. */
 const burstMs = 5_000;
 /** Newest first applies only to a handshake that has waited for less than this. */
@@ -32,6 +38,8 @@ export interface IntakeHost {
   busyMs(): number;
   /** Runs `run` at the end of the current event loop iteration. */
   afterTurn(run: () => void): void;
+  /** Runs `run` after the callbacks that are already deferred, and before any other event. */
+  nextTick(run: () => void): void;
   /** Returns a function that cancels the timer. */
   after(ms: number, run: () => void): () => void;
   /** The current term, or undefined while there is no leader. */
@@ -71,7 +79,10 @@ export class Intake {
   /** The pending requests to open a session. */
   readonly #openings = new LinkedList<Opening>();
   #backlogSinceMs = 0;
-  #startedAtMs = Number.NEGATIVE_INFINITY;
+  /** When new clients' handshakes are within their share again. */
+  #dueAtMs = Number.NEGATIVE_INFINITY;
+  /** The mean time that a handshake blocks the event loop. It starts high. */
+  #costMs = (pauseMsMax * handshakeShareMin) / handshakesPerIteration;
   #acceptingSinceMs: number | undefined;
   #hasAccepted = false;
   /** True for the iteration after an accept slice, which belongs to handshakes and requests. */
@@ -140,17 +151,30 @@ export class Intake {
     this.#cancelPause = undefined;
     for (const list of [this.#renewals, this.#waiting])
       while (nowMs - (list.oldest?.sinceMs ?? nowMs) > waitMsMax) this.#take(list.oldest)?.drop();
-    const floorInMs = this.#startedAtMs + floorPauseMs - nowMs;
-    const isPaused = floorInMs > 0 && (this.#renewals.size > 0 || this.#isBehind(nowMs));
-    for (let started = 0; started < handshakesPerIteration; started++) {
+    const dueInMs = this.#dueAtMs - nowMs;
+    const isPaused = dueInMs > 0 && (this.#renewals.size > 0 || this.#isBehind(nowMs));
+    let [started, newcomers] = [0, 0];
+    for (; started < handshakesPerIteration; started++) {
       const newcomer = isPaused ? undefined : this.#choose(nowMs);
       const { oldest } = this.#renewals;
-      if (newcomer !== undefined) this.#startedAtMs = nowMs;
-      this.#take(newcomer ?? (oldest !== undefined && this.#isReady(oldest) ? oldest : undefined))?.start();
+      const next = this.#take(
+        newcomer ?? (oldest !== undefined && this.#isReady(oldest) ? oldest : undefined),
+      );
+      if (next === undefined) break;
+      if (newcomer !== undefined) newcomers++;
+      next.start();
     }
+    if (newcomers > 0)
+      this.#dueAtMs = nowMs + Math.min(pauseMsMax, (newcomers * this.#costMs) / handshakeShareMin);
+    // Node.js defers a handshake's work to the next tick.
+    if (started > 0) this.#host.nextTick(() => this.#recordCost(started, this.#host.nowMs() - nowMs));
     if (this.#renewals.size > 0 || (this.#waiting.size > 0 && !isPaused)) this.#schedule();
     else if (this.#waiting.size === 0) return;
-    else this.#cancelPause = this.#host.after(this.#isBehind(nowMs) ? floorInMs : 0, () => this.#schedule());
+    else this.#cancelPause = this.#host.after(this.#isBehind(nowMs) ? dueInMs : 0, () => this.#schedule());
+  }
+
+  #recordCost(count: number, tookMs: number): void {
+    this.#costMs += (tookMs - count * this.#costMs) / costSamples;
   }
 
   /** Requests from before an election have waited for the leader, and not for CPU time. */

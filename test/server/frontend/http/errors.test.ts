@@ -182,8 +182,8 @@ const triggers: Readonly<Record<ErrorCode, () => Promise<ApiTestResponse>>> = {
   "tls-required": async () => {
     const tls = { certificates: new Files(issued("n1")), isPlainAllowed: () => false };
     const secure = await serve(stubNode(), { http: { tls } });
-    const text = "GET /livez HTTP/1.1\r\nHost: 127.0.0.1\r\nConnection: close\r\n\r\n";
-    const response = await sendRaw(text, ["GET", "/livez"], secure.server);
+    const text = "GET /v1/cluster HTTP/1.1\r\nHost: 127.0.0.1\r\nConnection: close\r\n\r\n";
+    const response = await sendRaw(text, ["GET", "/v1/cluster"], secure.server);
     await secure.server.close();
     return response;
   },

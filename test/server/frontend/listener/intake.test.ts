@@ -7,17 +7,28 @@ class Loop {
   timeMs = 0;
   term: number | undefined = 1;
   busyShare = 1;
+  /** The time that the intake measures for a handshake. */
+  handshakeMs = 5;
   isLeaderShortOfCpu = () => false;
   /** The number of callbacks that have run. */
   work = 0;
   readonly started: string[] = [];
   readonly dropped: string[] = [];
   readonly intake = new Intake(this);
+  #blockedMs = 0;
+  #measured = 0;
   #turns: (() => void)[] = [];
   readonly #timers = new Set<{ atMs: number; run: () => void }>();
 
   nowMs() {
-    return this.timeMs;
+    return this.timeMs + this.#blockedMs;
+  }
+
+  nextTick(run: () => void) {
+    this.#blockedMs = this.handshakeMs * (this.started.length - this.#measured);
+    this.#measured = this.started.length;
+    run();
+    this.#blockedMs = 0;
   }
 
   busyMs() {
@@ -101,6 +112,22 @@ describe("the intake", () => {
 
     expect(loop.started).toHaveLength(20);
     expect(loop.work).toBeLessThan(30);
+  });
+
+  it.each([
+    [0.5, 200],
+    [1, 100],
+    [50, 20],
+  ])("lets handshakes of %d ms keep a share of time, or about %i per second", (handshakeMs, expected) => {
+    const loop = new Loop();
+    loop.handshakeMs = handshakeMs;
+    loop.addMany(1_000);
+    loop.fallBehind();
+    loop.addMany(1_000);
+
+    loop.run(1_000);
+
+    expect((loop.started.length - 1_000) / expected).toBeCloseTo(1, 0.6);
   });
 
   it("keeps full speed while a session opens slowly on an idle node, as with a slow disk", () => {
