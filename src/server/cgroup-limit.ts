@@ -1,5 +1,6 @@
 /**
- * Reads the memory limit and the CPU quota that the kernel enforces on this process. `process.constrainedMemory()`
+ * Reads the memory limit and the CPU quota that the kernel enforces on this process, and its throttling.
+ * `process.constrainedMemory()`
  * does not fit: it also returns soft limits, and misses a limit on a parent, such as a systemd slice.
  */
 import { readFileSync } from "node:fs";
@@ -28,6 +29,24 @@ export function cgroupQuotaMillicores(read: ReadFile = readOrEmpty): number {
   });
   // No quota is -1 in v1, and "max" in v2.
   return Math.min(...quotas.filter((quota) => quota > 0));
+}
+
+/**
+ * Returns a reader of the total time for which CPU quotas have throttled the process's cgroup, summed over CPUs. Only
+ * `cpu.stat.local` (Linux 6.6) covers the ancestors that the mount hides, and leaves out the neighbors' time.
+ */
+export function cgroupThrottledMs(read: ReadFile = readOrEmpty): () => number {
+  const { directories } = cgroupOf("cpu", read);
+  const msIn = (path: string): number | undefined => {
+    const [, unit, value] = /^throttled_(time|usec) (\d+)/m.exec(read(path)) ?? [];
+    return value === undefined ? undefined : Number(value) / (unit === "usec" ? 1e3 : 1e6);
+  };
+  // In v2, a cgroup without the controller has no counter, and is scheduled as its parent.
+  const local = directories
+    .map((one) => `${one}/cpu.stat.local`)
+    .findLast((path) => msIn(path) !== undefined);
+  const paths = local === undefined ? directories.map((one) => `${one}/cpu.stat`) : [local];
+  return () => paths.reduce((sum, path) => sum + (msIn(path) ?? 0), 0);
 }
 
 function cgroupOf(

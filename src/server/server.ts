@@ -24,7 +24,7 @@ import { signSequencer } from "../fencing/signature.ts";
 import { AddressBook } from "./addresses.ts";
 import { firstToExpire } from "./certs/folder.ts";
 import { type CertificateReloader, loadCertificates, type PortTls } from "./certs/reloader.ts";
-import { cgroupQuotaMillicores } from "./cgroup-limit.ts";
+import { cgroupQuotaMillicores, cgroupThrottledMs } from "./cgroup-limit.ts";
 import { ClockOffsets, clockIntervalMs } from "./clock-offsets.ts";
 import { bindAddressOf } from "./config/address.ts";
 import { anonymousRole, type ClusterConfig, type MemberConfig } from "./config/types.ts";
@@ -176,7 +176,10 @@ class RunningServer implements Server {
   #stopCheck: StopCheck | undefined;
   #history: NodeHistory | undefined;
   readonly #metrics: Metrics;
-  readonly #load = new LeaderLoad(cgroupQuotaMillicores);
+  readonly #load = new LeaderLoad(() => ({
+    quotaMillicores: cgroupQuotaMillicores(),
+    throttledMs: cgroupThrottledMs(),
+  }));
   #telemetry: Telemetry | undefined;
   readonly #budgets: MemoryBudgets;
   #ticker: NodeJS.Timeout | undefined;

@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { cgroupLimitBytes, cgroupQuotaMillicores } from "../../src/server/cgroup-limit.ts";
+import { cgroupLimitBytes, cgroupQuotaMillicores, cgroupThrottledMs } from "../../src/server/cgroup-limit.ts";
 import { memoryBudgetsOf } from "../../src/server/memory-budgets.ts";
 
 const mib = 2 ** 20;
@@ -65,4 +65,44 @@ it.each<[string, string, string, Record<string, string>, number]>([
   };
 
   expect(cgroupQuotaMillicores((path) => files[path] ?? "")).toBe(expected);
+});
+
+it.each<[string, string, string, Record<string, string>, number]>([
+  [
+    "the cgroup's own counter",
+    "0::/a/b",
+    v2,
+    { "/v2/a/b/cpu.stat.local": "throttled_usec 7000\n", "/v2/a/cpu.stat": "throttled_usec 90000\n" },
+    7,
+  ],
+  [
+    "its parent's, without the controller",
+    "0::/a/b",
+    v2,
+    { "/v2/a/cpu.stat.local": "throttled_usec 7000\n" },
+    7,
+  ],
+  [
+    "an ancestor's, on an older kernel",
+    "0::/a/b",
+    v2,
+    { "/v2/a/cpu.stat": "nr_throttled 3\nthrottled_usec 7000\n" },
+    7,
+  ],
+  [
+    "a v1 counter",
+    "2:cpu,cpuacct:/a",
+    v1Cpu,
+    { "/v1/a/cpu.stat": "nr_periods 9\nthrottled_time 7000000\n" },
+    7,
+  ],
+  ["no counter", "", "", {}, 0],
+])("the throttled time comes from %s", (_, groups, mounts, counters, expected) => {
+  const files: Record<string, string> = {
+    ...counters,
+    "/proc/self/cgroup": groups,
+    "/proc/self/mountinfo": mounts,
+  };
+
+  expect(cgroupThrottledMs((path) => files[path] ?? "")()).toBe(expected);
 });

@@ -46,7 +46,7 @@ export const metricCatalog = {
     "ticks that ran more than five tick intervals late because the process was stalled",
   ),
   leader_busy_ratio: gauge(
-    "leader only: median utilization of the event loop or of the CPU quota, whichever is higher, over the last 10 seconds",
+    "leader only: median share of time in which the event loop worked or the cgroup was throttled, over the last 10 seconds",
   ),
   leader_requests_per_second: gauge(
     "leader only: requests served or rejected in any protocol, over the last 10 seconds; includes each operation of a batch",

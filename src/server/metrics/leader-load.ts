@@ -2,8 +2,8 @@
  * Measures the leader's load over its last ten seconds: whether it is short of CPU time, and which access token sends
  * most of the requests. Followers also use the shortage, to wait longer for this leader (`core/raft/silence.ts`).
  *
- * The leader is as busy as its event loop, or as the used share of its CPU quota if that is higher. The event loop
- * alone would miss a quota, because a process that is throttled while it polls for events counts as idle.
+ * The leader is busy while its event loop works, and while the kernel throttles it. The event loop alone would miss a
+ * quota, because a process that is throttled while it polls for events counts as idle.
  */
 import type { ClusterView } from "../../api/types.ts";
 import type { MemberProblem } from "../../base/member-problems.ts";
@@ -19,7 +19,16 @@ export interface ProcessTimes {
   readonly cpuMs: number;
 }
 
+/** The process's cgroup. It is looked up once per window, because quotas change and processes move. */
+export interface CpuCgroup {
+  /** Infinity without a quota. */
+  readonly quotaMillicores: number;
+  /** A total, which includes the effect of a quota that neighbors have used up. */
+  readonly throttledMs: () => number;
+}
+
 interface Sample extends ProcessTimes {
+  readonly throttledMs: number;
   readonly requests: RequestCounts;
 }
 
@@ -31,8 +40,9 @@ const recoveredPercent = 70;
 const topRequestsPerSecondMin = 50;
 
 export class LeaderLoad {
-  readonly #readQuotaMillicores: () => number;
-  #quotaMillicores = Infinity;
+  readonly #findCgroup: () => CpuCgroup;
+  #cgroup: CpuCgroup = { quotaMillicores: Infinity, throttledMs: () => 0 };
+  #throttledMs = 0;
   #sampleCount = 0;
   #requests = new RequestCounts();
   #last: ProcessTimes | undefined;
@@ -40,9 +50,8 @@ export class LeaderLoad {
   #report: LoadReport | undefined;
   #isShort = false;
 
-  /** `readQuotaMillicores` returns Infinity without a quota. It is called once per window, because quotas can change. */
-  constructor(readQuotaMillicores: () => number) {
-    this.#readQuotaMillicores = readQuotaMillicores;
+  constructor(findCgroup: () => CpuCgroup) {
+    this.#findCgroup = findCgroup;
   }
 
   /** Undefined unless this node is the leader, and has run for a whole window. */
@@ -60,23 +69,29 @@ export class LeaderLoad {
 
   /** Must be called about once per second. Followers sample too, so that frequent elections do not hide an overload. */
   sample(now: ProcessTimes, isLeader: boolean): void {
-    if (this.#sampleCount++ % windowSamples === 0) this.#quotaMillicores = this.#readQuotaMillicores();
-    if (this.#last !== undefined)
-      this.#samples = [...this.#samples, sampleOf(this.#last, now, this.#requests)].slice(-windowSamples);
+    const throttledMs = Math.max(0, this.#cgroup.throttledMs() - this.#throttledMs);
+    this.#throttledMs += throttledMs;
+    if (this.#sampleCount++ % windowSamples === 0) {
+      this.#cgroup = this.#findCgroup();
+      this.#throttledMs = this.#cgroup.throttledMs();
+    }
+    if (this.#last !== undefined) {
+      const sample = { ...intervalOf(this.#last, now), throttledMs, requests: this.#requests };
+      this.#samples = [...this.#samples, sample].slice(-windowSamples);
+    }
     this.#last = now;
     this.#requests = new RequestCounts();
     const isReported = isLeader && this.#samples.length === windowSamples;
-    this.#report = isReported ? reportOf(this.#samples, this.#quotaMillicores) : undefined;
+    this.#report = isReported ? reportOf(this.#samples, this.#cgroup.quotaMillicores) : undefined;
     this.#isShort = (this.#report?.busyPercent ?? 0) >= (this.#isShort ? recoveredPercent : shortPercent);
   }
 }
 
-function sampleOf(last: ProcessTimes, now: ProcessTimes, requests: RequestCounts): Sample {
+function intervalOf(last: ProcessTimes, now: ProcessTimes): ProcessTimes {
   return {
     elapsedMs: Math.max(1, now.elapsedMs - last.elapsedMs),
     busyMs: now.busyMs - last.busyMs,
     cpuMs: now.cpuMs - last.cpuMs,
-    requests,
   };
 }
 
@@ -86,8 +101,8 @@ function reportOf(samples: readonly Sample[], quotaMillicores: number): LoadRepo
   const total = sum(({ requests }) => requests.total);
   const [name, count] = topTokenOf(samples);
   const isMost = count > total / 2 && count / seconds >= topRequestsPerSecondMin;
-  const busyShareOf = ({ busyMs, cpuMs, elapsedMs }: Sample): number =>
-    Math.min(1, Math.max(busyMs, (1_000 * cpuMs) / quotaMillicores) / elapsedMs);
+  const busyShareOf = ({ busyMs, throttledMs, elapsedMs }: Sample): number =>
+    Math.min(1, (busyMs + throttledMs) / elapsedMs);
   return {
     // A pause is one sample however long it lasts, so it cannot move the median.
     busyPercent: Math.round(100 * medianOf(samples.map(busyShareOf))),

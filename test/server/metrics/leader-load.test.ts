@@ -9,12 +9,14 @@ interface Interval {
   readonly elapsedMs?: number;
   readonly busyMs?: number;
   readonly cpuMs?: number;
+  readonly throttledMs?: number;
   readonly requests?: readonly (readonly [token: string | undefined, count: number])[];
   readonly isLeader?: boolean;
 }
 
 function leaderWith(quota = () => Infinity) {
-  const load = new LeaderLoad(quota);
+  let throttledMs = 50_000;
+  const load = new LeaderLoad(() => ({ quotaMillicores: quota(), throttledMs: () => throttledMs }));
   let now = { elapsedMs: 0, busyMs: 0, cpuMs: 0 };
   load.sample(now, true);
   /** Repeats the interval, and returns after each whether the leader is short of CPU time. */
@@ -23,6 +25,7 @@ function leaderWith(quota = () => Infinity) {
     return Array.from({ length: times }, () => {
       for (const [token, count] of requests) for (let i = 0; i < count; i++) load.recordRequest(token);
       now = { elapsedMs: now.elapsedMs + elapsedMs, busyMs: now.busyMs + busyMs, cpuMs: now.cpuMs + cpuMs };
+      throttledMs += interval.throttledMs ?? 0;
       load.sample(now, isLeader);
       return load.problems().includes("cpu-short");
     });
@@ -44,7 +47,7 @@ describe("a shortage of CPU time", () => {
   it("is found in a throttled process whose event loop looks half idle", () => {
     const { load, run } = leaderWith(() => 250);
 
-    expect(run(10, { busyMs: 520, cpuMs: 235 }).at(-1)).toBe(true);
+    expect(run(10, { busyMs: 520, cpuMs: 235, throttledMs: 420 }).at(-1)).toBe(true);
     expect(load.report).toEqual({
       busyPercent: 94,
       millicores: 235,
@@ -53,14 +56,21 @@ describe("a shortage of CPU time", () => {
     });
   });
 
+  it("is found if neighbors use up a shared quota", () => {
+    const { run } = leaderWith(() => 200);
+
+    expect(run(10, { busyMs: 400, cpuMs: 80, throttledMs: 800 }).at(-1)).toBe(true);
+  });
+
   it("ends when the quota is raised", () => {
     let quota = 250;
-    const { run } = leaderWith(() => quota);
-    run(10, { busyMs: 520, cpuMs: 235 });
+    const { load, run } = leaderWith(() => quota);
+    run(10, { busyMs: 520, cpuMs: 235, throttledMs: 420 });
 
     quota = 1_000;
 
     expect(run(10, { busyMs: 520, cpuMs: 235 }).at(-1)).toBe(false);
+    expect(load.report?.quotaMillicores).toBe(1_000);
   });
 
   it("is not caused by one long pause, or by a short burst", () => {
