@@ -156,17 +156,19 @@ spec:
   selector: { matchLabels: { app: holdfast } }
   # Readiness needs a quorum, so the pods must start together. Updates still replace one pod at a time.
   podManagementPolicy: Parallel
-  minReadySeconds: 30
   template:
     metadata:
       labels:
         app: holdfast
         app.kubernetes.io/instance: holdfast
         app.kubernetes.io/name: holdfast
+        istio.io/dataplane-mode: none
+        sidecar.istio.io/inject: "false"
       annotations:
         # Restarts the pods when the cluster file changes.
         checksum/config: "8433754947057f5e2cd5140a76389fa184fdb7cb333fd70ba0322529ad2d97aa"
         config.linkerd.io/opaque-ports: 7400,7410
+        linkerd.io/inject: disabled
     spec:
       automountServiceAccountToken: false
       # Service links would define HOLDFAST_* variables.
@@ -239,15 +241,21 @@ spec:
             preStop:
               exec:
                 command: [sh, -c, 'PATH=/opt/holdfast/runtime:$PATH exec node /etc/holdfast/pre-stop.mjs "$HOLDFAST_ID.holdfast"']
-          readinessProbe: { httpGet: { path: /readyz, port: http, scheme: HTTPS }, periodSeconds: 2 }
+          # The probes use plain HTTP, because a TLS handshake can wait behind those of new clients.
+          readinessProbe:
+            httpGet: { path: /readyz, port: http, scheme: HTTP }
+            # Up to Kubernetes 1.33, a rollout of parallel pods ignores the StatefulSet's own minReadySeconds.
+            initialDelaySeconds: 30
+            periodSeconds: 2
+            timeoutSeconds: 5
           startupProbe:
-            httpGet: { path: /livez, port: http, scheme: HTTPS }
+            httpGet: { path: /livez, port: http, scheme: HTTP }
             periodSeconds: 2
             timeoutSeconds: 2
             failureThreshold: 300
             terminationGracePeriodSeconds: 30
           livenessProbe:
-            httpGet: { path: /livez, port: http, scheme: HTTPS }
+            httpGet: { path: /livez, port: http, scheme: HTTP }
             # A new node may pass the startup probe, and then pause before it joins.
             initialDelaySeconds: 60
             timeoutSeconds: 5

@@ -40,7 +40,10 @@ config: {}
 # NetworkPolicy peers that may reach the client port. Add your Prometheus.
 allowFrom:
   - podSelector: { matchLabels: { holdfast-client: "true" } }
+# Further ports that these peers and the backups may reach, such as a service mesh's tunnel. Example: [4143]
+extraPolicyPorts: []
 
+# A request above its limit is lowered to the limit.
 # See docs/operations/sizing.md. Set a memory limit. A CPU limit would throttle heartbeats and cause elections.
 resources:
   requests: { cpu: "1", memory: 1Gi }
@@ -67,7 +70,7 @@ maintenance: false
 
 # The longest time that a terminating pod keeps running because the quorum needs it.
 terminationGracePeriodSeconds: 86400
-# Gives the peers and clients time to resolve a restarted pod's new address before the next pod stops.
+# Delays a pod's readiness, so that the peers and clients resolve its new address before the next pod stops.
 minReadySeconds: 30
 
 # For all pods, including those of backups.

@@ -138,7 +138,24 @@ describe.skipIf(find("helm") === undefined)("the Helm chart", () => {
     });
   });
 
-  it("opts every pod out of a sidecar with the values from the manual", async () => {
+  const lastingPodsIn = (manifest: string) => [
+    objectIn(manifest, "Pod"),
+    objectIn(manifest, "StatefulSet").spec.template,
+    objectIn(manifest, "CronJob").spec.jobTemplate.spec.template,
+  ];
+
+  it("keeps its pods out of meshes, unless it may rely on their encryption", async () => {
+    const settings = "maintenance=true,backup.claimName=b";
+
+    for (const { metadata } of lastingPodsIn(await render(settings)))
+      expect(metadata).toMatchObject({
+        labels: { "sidecar.istio.io/inject": "false", "istio.io/dataplane-mode": "none" },
+        annotations: { "linkerd.io/inject": "disabled" },
+      });
+    expect(await render(`${settings},tls=disabled`)).not.toMatch(/inject|dataplane-mode/);
+  });
+
+  it("joins a mesh, and admits its tunnel, with the values from the manual", async () => {
     const manual = readFileSync(join(root, "docs/operations/containers.md"), "utf8");
     const [, values = ""] = /### Service meshes.*?```yaml\n(.*?)```/s.exec(manual) ?? [];
     writeParent("meshed", copyChart);
@@ -147,16 +164,31 @@ describe.skipIf(find("helm") === undefined)("the Helm chart", () => {
 
     const manifest = await plane.shell("helm template meshed ./meshed");
 
-    const owners = [
-      objectIn(manifest, "StatefulSet"),
-      objectIn(manifest, "Job"),
-      objectIn(manifest, "CronJob").spec.jobTemplate,
-    ];
-    for (const { metadata } of [objectIn(manifest, "Pod"), ...owners.map((owner) => owner.spec.template)])
-      expect(metadata).toMatchObject({
-        labels: { "sidecar.istio.io/inject": "false" },
-        annotations: { "linkerd.io/inject": "disabled" },
-      });
+    for (const { metadata } of lastingPodsIn(manifest))
+      expect(metadata.annotations["linkerd.io/inject"]).toBe("enabled");
+    const [, clients, backups] = objectIn(manifest, "NetworkPolicy").spec.ingress;
+    for (const { ports } of [clients, backups]) expect(ports).toEqual([{ port: "http" }, { port: 4143 }]);
+  });
+
+  it.each([
+    ["memory=500Mi", { cpu: "1", memory: "500Mi" }],
+    ["memory=1G", { cpu: "1", memory: "1G" }],
+    ["memory=2Gi", { cpu: "1", memory: "1Gi" }],
+    ["cpu=500m", { cpu: "500m", memory: "1Gi" }],
+    ["cpu=2", { cpu: "1", memory: "1Gi" }],
+  ])("requests no more than a limit of %s", async (limit, requests) => {
+    const { spec } = objectIn(await render(`resources.limits.${limit}`), "StatefulSet").spec.template;
+
+    expect(spec.containers[0].resources.requests).toEqual(requests);
+  });
+
+  it("probes without TLS, and paces a rollout by its readiness probe", async () => {
+    const { spec } = objectIn(await render("minReadySeconds=10"), "StatefulSet").spec.template;
+
+    const { readinessProbe, startupProbe, livenessProbe } = spec.containers[0];
+    for (const { httpGet } of [readinessProbe, startupProbe, livenessProbe])
+      expect(httpGet.scheme).toBe("HTTP");
+    expect(readinessProbe.initialDelaySeconds).toBe(10);
   });
 
   it("requests resources for every pod, and pins no user on OpenShift", async () => {

@@ -62,10 +62,38 @@ metadata:
 {{- /* The metadata of a pod that runs no member. Takes the root context, and the pod's own labels and annotations. */}}
 {{- define "holdfast.auxiliaryMetadata" -}}
 {{- $root := index . 0 -}}
-labels: {{ merge (index . 1) ($root.Values.auxiliaryPodLabels | default dict) | toJson }}
-{{- with merge (index . 2) ($root.Values.auxiliaryPodAnnotations | default dict) }}
+{{- $mesh := include "holdfast.meshOptOut" $root | fromYaml -}}
+labels: {{ merge (index . 1) ($root.Values.auxiliaryPodLabels | default dict) ($mesh.labels | default dict) | toJson }}
+{{- with merge (index . 2) ($root.Values.auxiliaryPodAnnotations | default dict) ($mesh.annotations | default dict) }}
 annotations: {{ toJson . }}
 {{- end }}
+{{- end }}
+
+{{- /* The NetworkPolicy does not admit a mesh's tunnel. A cluster that accepts plain connections may rely on the mesh's encryption. */}}
+{{- define "holdfast.meshOptOut" }}
+{{- if eq .Values.tls "required" }}
+labels: { sidecar.istio.io/inject: "false", istio.io/dataplane-mode: none }
+annotations: { linkerd.io/inject: disabled }
+{{- end }}
+{{- end }}
+
+{{- /* The members' resources. Helm merges a low limit with the default request, and Kubernetes rejects a request above its limit. */}}
+{{- define "holdfast.resources" }}
+{{- $resources := deepCopy (.Values.resources | default dict) }}
+{{- range $key, $limit := $resources.limits }}
+{{- $request := get ($resources.requests | default dict) $key }}
+{{- if and $limit $request (gt (include "holdfast.quantity" $request | float64) (include "holdfast.quantity" $limit | float64)) }}
+{{- $_ := set $resources.requests $key $limit }}
+{{- end }}
+{{- end }}
+{{- toJson $resources }}
+{{- end }}
+
+{{- /* The value of a quantity such as 500m or 1Gi. */}}
+{{- define "holdfast.quantity" }}
+{{- $units := dict "" 1 "m" 0.001 "k" 1e3 "M" 1e6 "G" 1e9 "T" 1e12 "Ki" 1024 "Mi" 1048576 "Gi" 1073741824 "Ti" 1099511627776 }}
+{{- $unit := regexFind "[a-zA-Z]*$" (toString .) }}
+{{- mulf (trimSuffix $unit (toString .)) (get $units $unit) }}
 {{- end }}
 
 {{- /* The fields that all pods share. */}}

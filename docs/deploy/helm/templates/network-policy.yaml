@@ -10,9 +10,9 @@ spec:
     {{- /* A rule with an empty `from` would admit every source. */}}
     {{- with .Values.allowFrom }}
     - from: {{ toJson . }}
-      ports: [{ port: http }]
+      ports: [{ port: http }{{ range $.Values.extraPolicyPorts }}, { port: {{ int . }} }{{ end }}]
     {{- end }}
     {{- if (.Values.backup).claimName }}
     - from: [{ podSelector: { matchLabels: { app: {{ include "holdfast.name" . }}-backup } } }]
-      ports: [{ port: http }]
+      ports: [{ port: http }{{ range $.Values.extraPolicyPorts }}, { port: {{ int . }} }{{ end }}]
     {{- end }}

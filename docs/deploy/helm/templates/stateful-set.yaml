@@ -1,6 +1,6 @@
 {{- $name := include "holdfast.name" . }}
 {{- $hasTls := ne .Values.tls "disabled" }}
-{{- $scheme := ternary "HTTPS" "HTTP" $hasTls }}
+{{- $mesh := include "holdfast.meshOptOut" . | fromYaml }}
 {{- $hasBundle := (.Values.trustBundle).configMap }}
 apiVersion: apps/v1
 kind: StatefulSet
@@ -11,17 +11,16 @@ spec:
   selector: { matchLabels: { app: {{ $name }} } }
   # Readiness needs a quorum, so the pods must start together. Updates still replace one pod at a time.
   podManagementPolicy: Parallel
-  minReadySeconds: {{ hasKey .Values "minReadySeconds" | ternary .Values.minReadySeconds 30 | int }}
   template:
     metadata:
       labels:
         app: {{ $name }}
-        {{- merge (include "holdfast.labels" . | fromYaml) (.Values.podLabels | default dict) | toYaml | nindent 8 }}
+        {{- merge (include "holdfast.labels" . | fromYaml) (.Values.podLabels | default dict) ($mesh.labels | default dict) | toYaml | nindent 8 }}
       annotations:
         # Restarts the pods when the cluster file changes.
         checksum/config: {{ include (print .Template.BasePath "/config.yaml") . | sha256sum | quote }}
         {{- /* Linkerd does not read a headless Service's appProtocol. */}}
-        {{- mergeOverwrite (dict "config.linkerd.io/opaque-ports" "7400,7410") (.Values.podAnnotations | default dict) | toYaml | nindent 8 }}
+        {{- mergeOverwrite (dict "config.linkerd.io/opaque-ports" "7400,7410") ($mesh.annotations | default dict) (.Values.podAnnotations | default dict) | toYaml | nindent 8 }}
     spec:
       {{- include "holdfast.pod" . | nindent 6 }}
       {{- with .Values.affinity }}
@@ -72,29 +71,35 @@ spec:
             preStop:
               exec:
                 command: [sh, -c, 'PATH=/opt/holdfast/runtime:$PATH exec node /etc/holdfast/pre-stop.mjs "$HOLDFAST_ID.{{ $name }}"']
-          readinessProbe: { httpGet: { path: /readyz, port: http, scheme: {{ $scheme }} }, periodSeconds: 2 }
+          # The probes use plain HTTP, because a TLS handshake can wait behind those of new clients.
+          readinessProbe:
+            httpGet: { path: /readyz, port: http, scheme: HTTP }
+            # Up to Kubernetes 1.33, a rollout of parallel pods ignores the StatefulSet's own minReadySeconds.
+            initialDelaySeconds: {{ hasKey .Values "minReadySeconds" | ternary .Values.minReadySeconds 30 | int }}
+            periodSeconds: 2
+            timeoutSeconds: 5
           startupProbe:
-            httpGet: { path: /livez, port: http, scheme: {{ $scheme }} }
+            httpGet: { path: /livez, port: http, scheme: HTTP }
             periodSeconds: 2
             timeoutSeconds: 2
             failureThreshold: 300
             terminationGracePeriodSeconds: 30
           livenessProbe:
-            httpGet: { path: /livez, port: http, scheme: {{ $scheme }} }
+            httpGet: { path: /livez, port: http, scheme: HTTP }
             # A new node may pass the startup probe, and then pause before it joins.
             initialDelaySeconds: 60
             timeoutSeconds: 5
             # A hung node must not get the pod's long grace period.
             terminationGracePeriodSeconds: 30
           {{- end }}
-          resources: {{ toJson .Values.resources }}
+          resources: {{ include "holdfast.resources" . }}
           env:
             - { name: HOLDFAST_ID, valueFrom: { fieldRef: { fieldPath: metadata.name } } }
             {{- if not ((.Values.config).node).memoryBytes }}
             - { name: HOLDFAST_NODE_MEMORY_BYTES, valueFrom: { resourceFieldRef: { resource: {{ .Values.memoryBudget | default "limits" }}.memory, divisor: "1" } } }
             {{- end }}
             # For commands run with kubectl exec. The pod's own node comes first.
-            - { name: HOLDFAST_ENDPOINTS, value: "{{ lower $scheme }}://$(HOLDFAST_ID).{{ include "holdfast.service" . }}:7400,{{ include "holdfast.endpoints" . }}" }
+            - { name: HOLDFAST_ENDPOINTS, value: "{{ ternary "https" "http" $hasTls }}://$(HOLDFAST_ID).{{ include "holdfast.service" . }}:7400,{{ include "holdfast.endpoints" . }}" }
             {{- if $hasTls }}
             - { name: HOLDFAST_CA, value: "/etc/holdfast-tls/$(HOLDFAST_ID)/ca.crt" }
             {{- end }}
