@@ -177,6 +177,15 @@ const floods: Readonly<Record<string, Required<Pick<Scenario, "fill" | "work">>>
   },
 };
 
+/** The tests of the driver, the listener and the lock machine reach these. */
+const elsewhere = [
+  "overloaded claims",
+  "overloaded queue",
+  "overloaded buffers",
+  "quota lostHolders",
+  "quota stepsPerHold",
+];
+
 const rows = (readManual("reference/limits.md").match(/^\| `.*/gm) ?? []).map((row) => {
   const [[code = ""] = [], [limit = ""] = [], , spans = []] = row.split("|").slice(1).map(spansIn);
   return {
@@ -199,7 +208,9 @@ async function expectSignal(node: LimitedNode, code: string, limit: string): Pro
 }
 
 describe.each([
-  ...rows.filter(({ remedies }) => remedies.length > 0).map((row) => ({ ...row, share: "all" })),
+  ...rows
+    .filter(({ key, remedies }) => remedies.length > 0 && !elsewhere.includes(key))
+    .map((row) => ({ ...row, share: "all" })),
   ...rows.filter(({ key }) => key in halves).map((row) => ({ ...row, share: "half" })),
 ])("at $share of $key", ({ key, code, limit, remedies, share }) => {
   it.each(remedies)("work resumes after %s", async (remedy) => {
@@ -271,9 +282,7 @@ it("Redis keys have the same signal and remedy as other claims", async () => {
   expect(await send("SET", "b", "x", "NX")).toBe("+OK\r\n");
 });
 
-it("the manual lists these limits, and three that the tests of the driver and the listener reach", () => {
-  const elsewhere = ["overloaded claims", "overloaded queue", "overloaded buffers"];
-
+it("the manual lists these limits, and no others", () => {
   expect(rows.map(({ key }) => key).sort()).toEqual(
     [...Object.keys({ ...scenarios, ...floods }), ...elsewhere].sort(),
   );

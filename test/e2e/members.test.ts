@@ -169,7 +169,8 @@ async function restoredFrom(file: string): Promise<number> {
 it(`membership changes under load lose no acknowledged write (seed ${seed})`, async () => {
   await startNode("n1", { joins: false, inProcess: false });
   await leaderName();
-  const clients = new ClientLoad({ urls, seed, count: scaled(6, 2) });
+  // The other addresses are no members yet. The clients discover them.
+  const clients = new ClientLoad({ urls: urls.slice(0, 1), seed, count: scaled(6, 2) });
   const letClientsRun = async (): Promise<void> => {
     const wanted = clients.completed + scaled(50, 20);
     await pause((seconds * 1_000) / steps);

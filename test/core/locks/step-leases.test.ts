@@ -208,3 +208,16 @@ it("no lock is granted while a step may be working under a conflicting hold", ()
   }
   expect(blocked).toBeGreaterThan(100);
 });
+
+it("a hold has at most 10,000 step leases at a time", () => {
+  start();
+  for (let i = 0; i < 10_000; i++) machine.open(`step-${i}`, { stepOf: "hold" });
+
+  expect(machine.open("more", { stepOf: "hold" })).toEqual({
+    kind: "quota",
+    limit: "stepsPerHold",
+    max: 10_000,
+  });
+  machine.close("step-0");
+  expect(machine.open("more", { stepOf: "hold" }).kind).toBe("session");
+});
