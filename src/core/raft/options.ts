@@ -35,7 +35,8 @@ export const defaultRaftConfig: Omit<RaftConfig, "self"> = {
   electionTicks: 15,
   heartbeatTicks: 2,
   suspectsEarly: true,
-  appendBytesMax: 1024 * 1024,
+  // A follower acknowledges only whole appends, and a leader without progress steps down.
+  appendBytesMax: 128 * 1024,
   inflightMessagesMax: 64,
   inflightBytesMax: 8 * 1024 * 1024,
   uncommittedEntriesMax: 100_000,

@@ -2,7 +2,7 @@
  * A sliding window of snapshot part requests. It keeps several parts in flight, so that a transfer is limited
  * by bandwidth rather than latency, and puts the replies back in order. Pure.
  *
- * Parts share a connection with heartbeats. The window therefore starts at one part, doubles with each round
+ * Parts share a connection with appends, and with heartbeats if it is not paced. The window therefore starts at one part, doubles with each round
  * trip, and shrinks as soon as parts take long enough to delay heartbeats on a slow link.
  */
 

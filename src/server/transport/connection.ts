@@ -65,10 +65,7 @@ export interface ConnectionOptions {
 const nonceBytes = 4;
 const pingBytes = 12;
 
-/**
- * The queue size above which proxied client traffic is dropped, because a longer queue would delay heartbeats
- * too much.
- */
+/** The queue size above which proxied client traffic is dropped, which leaves the rest of the queue to Raft. */
 const proxiedBytesMax = 4 * 1024 * 1024;
 
 export class PeerConnection {
@@ -182,15 +179,20 @@ export class PeerConnection {
   send(message: PeerMessage): boolean {
     if (!this.canSend) return false;
     const supported = forMinorVersion(this.#hello?.protocolMinor ?? 0, message);
-    return supported === undefined || this.#link.send("raft", encodeMessage(supported));
+    if (supported === undefined) return true;
+    const body = encodeMessage(supported);
+    // An empty append checks for lost entries, so it must not overtake them.
+    const isBulk = message.kind === "append" || message.kind === "snapshot-part";
+    return isBulk ? this.#link.sendBulk("raft", body) : this.#link.send("raft", body);
   }
 
   /**
    * Sends proxied client traffic, leaving queue capacity for Raft messages. Returns false if it was dropped.
    */
   sendProxied(text: string): boolean {
-    const hasCapacity = this.canSend && this.#link.waitingBytes < proxiedBytesMax;
-    return hasCapacity && this.#link.send("clients", Buffer.from(text));
+    const link = this.#link;
+    const hasCapacity = this.canSend && link.waitingBytes < proxiedBytesMax && !link.isBacklogged("clients");
+    return hasCapacity && link.sendBulk("clients", Buffer.from(text));
   }
 
   /** Sends a ping and returns the nonce that its pong will echo. */
@@ -305,6 +307,7 @@ export class PeerConnection {
     clearTimeout(this.#handshakeTimer);
     if (this.direction === "in") this.#link.send("hello", encodeHello(this.#owner.hello(hello.name)));
     this.#link.trust();
+    if (hello.protocolMinor >= 4) this.#link.pace();
     this.#isOpen = true;
     this.#openedAtMs = performance.now();
     if (this.direction === "out" && this.#isDuplex) this.ping();

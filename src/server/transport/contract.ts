@@ -6,7 +6,8 @@
  *    CRC. Messages sent to one member in one event loop turn go out in one socket write. Each member's queue
  *    is bounded; when it is full, new messages are dropped and Raft retries.
  * 2. Messages are delivered only from cluster members that passed the handshake, and are tagged with the ID
- *    that the handshake verified. Messages sent on the same connection are delivered in order.
+ *    that the handshake verified. On one connection, appends and snapshot parts keep their order, and so do all
+ *    other messages, which may overtake them.
  * 3. `leaderLost(member)` is called only on the evidence described in docs/internals/raft-and-chubby.md
  *    "leader-lost hint": every established connection to that member closed and a later connection attempt
  *    was refused; or a handshake with the same member showed a different boot ID; or the member sent a

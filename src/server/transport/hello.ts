@@ -24,9 +24,9 @@ export const protocolMax = 3;
 /**
  * Counts the compatible additions to the protocol. Each is used only toward a peer that supports it. Version
  * 1: messages in both directions of a connection, health reports, and the uncapped commit index. Version 2:
- * shared issuer keys. Version 3: wall clock readings and certificate expiry.
+ * shared issuer keys. Version 3: wall clock readings and certificate expiry. Version 4: paced links.
  */
-export const protocolMinor = 3;
+export const protocolMinor = 4;
 
 /** The members of the latest configuration known to be committed, with their addresses where known. */
 export interface KnownMembers {

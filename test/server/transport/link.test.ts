@@ -1,0 +1,161 @@
+/** Tests paced links over a simulated network, in virtual time. */
+import { Duplex } from "node:stream";
+import { crc32 } from "node:zlib";
+import { afterEach, beforeEach, describe, expect, it, vi } from "vitest";
+import { encodeFrame } from "../../../src/core/codec/frame.ts";
+import { type FrameKind, Link } from "../../../src/server/transport/link.ts";
+import { defaultLimits } from "../../../src/server/transport/options.ts";
+
+beforeEach(
+  () => void vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout", "Date", "performance"], now: 0 }),
+);
+afterEach(() => void vi.useRealTimers());
+
+const kib = 1024;
+const mib = 1024 * kib;
+
+interface Network {
+  bytesPerMs: number;
+  readonly delayMs?: number;
+  /** The receiver reads only at multiples of this time, as a busy process does. */
+  readonly readsEveryMs?: number;
+  readonly isPaced?: boolean;
+}
+
+/** Like a kernel with large buffers, this accepts every write at once. Data arrives in TLS records. */
+function socketTo(peer: () => Duplex, network: Network): Duplex {
+  const { delayMs = 1, readsEveryMs = 1 } = network;
+  const arriving = new Map<number, Buffer[]>();
+  let busyUntilMs = 0;
+  return new Duplex({
+    read() {},
+    write(chunk: Buffer, _encoding, done) {
+      for (let offset = 0; offset < chunk.length; offset += 16 * kib) {
+        const record = chunk.subarray(offset, offset + 16 * kib);
+        busyUntilMs = Math.max(busyUntilMs, Date.now()) + record.length / network.bytesPerMs;
+        const atMs = Math.ceil((busyUntilMs + delayMs) / readsEveryMs) * readsEveryMs;
+        if (!arriving.has(atMs))
+          setTimeout(() => peer().push(Buffer.concat(arriving.get(atMs) ?? [])), atMs - Date.now());
+        arriving.set(atMs, [...(arriving.get(atMs) ?? []), record]);
+      }
+      done();
+    },
+  });
+}
+
+function connect(network: Network, limits = defaultLimits) {
+  const near: Duplex = socketTo(() => far, network);
+  const far: Duplex = socketTo(() => near, { ...network, readsEveryMs: 1 });
+  const received: { kind: FrameKind; body: Buffer; atMs: number }[] = [];
+  const errors: (string | undefined)[] = [];
+  const sender = new Link(near, limits, { frame() {}, closed() {} });
+  const receiver = new Link(far, limits, {
+    frame: (kind, body) => received.push({ kind, body: Buffer.from(body), atMs: Date.now() }),
+    closed: (error) => errors.push(error),
+  });
+  for (const link of [sender, receiver]) {
+    link.trust();
+    if (network.isPaced !== false) link.pace();
+  }
+  return { sender, near, received, errors };
+}
+
+async function pass(ms: number): Promise<void> {
+  for (let left = ms; left > 0; left -= 5) {
+    await new Promise((resolve) => process.nextTick(resolve));
+    await vi.advanceTimersByTimeAsync(5);
+  }
+}
+
+/** Sends a ping every 100 ms, and returns the longest time that one took. */
+async function pingFor(ms: number, { sender, received }: ReturnType<typeof connect>): Promise<number> {
+  const startMs = Date.now();
+  for (let left = ms; left > 0; left -= 100) {
+    sender.send("ping");
+    await pass(100);
+  }
+  const pings = received.filter(({ kind, atMs }) => kind === "ping" && atMs > startMs);
+  return Math.max(
+    Date.now() - startMs - 100 * pings.length,
+    ...pings.map(({ atMs }, i) => atMs - startMs - 100 * i),
+  );
+}
+
+describe("on a link of 2 Mbit/s", () => {
+  it.each([
+    [true, 0, 300],
+    [false, 4_000, Infinity],
+  ])("with pacing %s, other frames wait behind a megabyte for %d to %d ms", async (isPaced, min, max) => {
+    const link = connect({ bytesPerMs: 250, isPaced });
+    link.sender.sendBulk("raft", Buffer.alloc(mib, 1));
+
+    const slowestMs = await pingFor(5_000, link);
+
+    expect(slowestMs).toBeGreaterThan(min);
+    expect(slowestMs).toBeLessThan(max);
+    expect(link.received.find(({ kind }) => kind === "raft")?.body.equals(Buffer.alloc(mib, 1))).toBe(true);
+  });
+
+  it("the window of an earlier burst on a faster link does not last", async () => {
+    const network = { bytesPerMs: 100_000, delayMs: 10 };
+    const link = connect(network);
+    link.sender.sendBulk("raft", Buffer.alloc(4 * mib));
+    await pass(500);
+    await vi.advanceTimersByTimeAsync(120_000);
+    network.bytesPerMs = 250;
+    await pingFor(100, link);
+
+    link.sender.sendBulk("raft", Buffer.alloc(mib));
+
+    expect(await pingFor(2_000, link)).toBeLessThan(300);
+  });
+
+  it("proxied traffic and appends take turns, and each keeps its order", async () => {
+    const { sender, received } = connect({ bytesPerMs: 250 });
+    for (const size of [300 * kib, 1]) sender.sendBulk("clients", Buffer.alloc(size));
+    for (const size of [40 * kib, 2]) sender.sendBulk("raft", Buffer.alloc(size));
+    expect([sender.isBacklogged("clients"), sender.isBacklogged("raft")]).toEqual([true, false]);
+
+    await pass(2_000);
+
+    expect(received.map(({ body }) => body.length)).toEqual([40 * kib, 2, 300 * kib, 1]);
+    expect(sender.isBacklogged("clients")).toBe(false);
+  });
+
+  it("the last frame follows the bulk frames that were still waiting", async () => {
+    const { sender, received } = connect({ bytesPerMs: 250 });
+    sender.sendBulk("clients", Buffer.alloc(64 * kib));
+
+    void sender.finish("goodbye");
+    await pass(400);
+
+    expect(received.map(({ kind }) => kind)).toEqual(["clients", "goodbye"]);
+  });
+});
+
+it.each<[string, Network]>([
+  ["a round trip of 200 ms", { bytesPerMs: 100_000, delayMs: 100 }],
+  ["a peer that reads only every 200 ms", { bytesPerMs: 100_000, readsEveryMs: 200 }],
+])("a fast link with %s carries 8 MiB in a few round trips", async (_, network) => {
+  const { sender, received } = connect(network);
+  for (let i = 0; i < 64; i++) sender.sendBulk("raft", Buffer.alloc(128 * kib));
+
+  await pass(13 * 200);
+
+  expect(received).toHaveLength(64);
+});
+
+it.each<[string, readonly (readonly number[])[]]>([
+  ["malformed acknowledgment", [[9, 1]]],
+  ["malformed acknowledgment", [[9, 0x7f, 0, 0, 0, 0, 0, 0, 0]]],
+  ["malformed fragment", [[8, 6, 0]]],
+  ["unknown frame type 8", [[8, 8, 1, 0]]],
+  ["fragmented frame is too large", Array(3).fill([8, 6, 0, ...Array(90).fill(0)])],
+])("a paced link closes with %j", async (error, payloads) => {
+  const { near, errors } = connect({ bytesPerMs: 250 }, { ...defaultLimits, frameBytesMax: 100 });
+
+  for (const payload of payloads) near.write(encodeFrame([Uint8Array.from(payload)], crc32));
+  await pass(20);
+
+  expect(errors).toEqual([error]);
+});
