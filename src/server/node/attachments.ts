@@ -3,6 +3,7 @@
  * disconnected (Guarantees §3). This state is not replicated: the leader keeps it in memory and discards it on
  * stepping down.
  */
+import { SetMap } from "../../base/set-map.ts";
 import { SlotMap } from "../../base/slot-map.ts";
 import type { Claim, ClaimChange } from "../../core/locks/records.ts";
 import type { ClaimListener, SessionListener, View } from "./contract.ts";
@@ -17,24 +18,45 @@ export class Attachments {
    * claims are cancelled after the grace period.
    */
   readonly #unpolledSince = new SlotMap<string, { readonly claim: Claim; readonly since: number }>();
+  /**
+   * The number of each session's unfinished polls, and when its last one ended. A session has one grace period for
+   * all its waiters, so that a poll costs the same however many there are.
+   */
+  readonly #sessionPolls = new Map<string, number>();
+  readonly #sessionUnpolledSince = new SlotMap<
+    string,
+    { readonly sessionId: string; readonly since: number }
+  >();
   /** Live claims whose client has disconnected or stopped polling, and has had no response since. */
-  readonly #disconnected = new Set<string>();
+  readonly #disconnected = new Map<string, Claim>();
+  readonly #disconnectedBySession = new SetMap<string, Claim>();
+  readonly #waitingOf: (sessionId: string) => Iterable<Claim>;
+
+  constructor(waitingOf: (sessionId: string) => Iterable<Claim>) {
+    this.#waitingOf = waitingOf;
+  }
 
   watch(claimId: string, listener: ClaimListener): () => void {
     this.#unpolledSince.delete(claimId);
-    this.#disconnected.delete(claimId);
+    this.#markConnected(claimId);
     return addListener(this.#listeners, claimId, listener);
   }
 
   /**
-   * Registers a listener for all claims of a session. `waiting` lists the claims that are currently waiting.
+   * Registers a listener for all claims of a session. The caller must call the returned function exactly once, when
+   * the poll ends. After the session's last poll, that starts the grace period of its waiting claims.
    */
-  watchSession(sessionId: string, waiting: Iterable<Claim>, listener: SessionListener): () => void {
-    for (const { id } of waiting) {
-      this.#unpolledSince.delete(id);
-      this.#disconnected.delete(id);
-    }
-    return addListener(this.#sessionListeners, sessionId, listener);
+  watchSession(sessionId: string, listener: SessionListener): (monotonicMs: number) => void {
+    for (const { id, state } of this.#disconnectedBySession.get(sessionId) ?? [])
+      if (state === "waiting") this.#markConnected(id);
+    this.#sessionUnpolledSince.delete(sessionId);
+    const uncount = count(this.#sessionPolls, sessionId);
+    const remove = addListener(this.#sessionListeners, sessionId, listener);
+    return (since) => {
+      remove();
+      uncount();
+      if (!this.#sessionPolls.has(sessionId)) this.#sessionUnpolledSince.set(sessionId, { sessionId, since });
+    };
   }
 
   /**
@@ -43,13 +65,7 @@ export class Attachments {
    * flight.
    */
   trackRequest(sessionId: string, claimId: string): () => void {
-    const key = requestKey(sessionId, claimId);
-    this.#requests.set(key, (this.#requests.get(key) ?? 0) + 1);
-    return () => {
-      const remaining = (this.#requests.get(key) ?? 1) - 1;
-      if (remaining > 0) this.#requests.set(key, remaining);
-      else this.#requests.delete(key);
-    };
+    return count(this.#requests, requestKey(sessionId, claimId));
   }
 
   #hasRequestInFlight({ id, session }: Claim): boolean {
@@ -65,21 +81,13 @@ export class Attachments {
     this.#recordUnpolled(claim, monotonicMs);
   }
 
-  /**
-   * Records that the session's last poll has ended, and starts the reconnect grace period for its waiting
-   * claims.
-   */
-  leaveSession(waiting: Iterable<Claim>, monotonicMs: number): void {
-    for (const claim of waiting) this.#recordUnpolled(claim, monotonicMs);
-  }
-
   #isPolled({ id, session }: Claim): boolean {
     return this.#listeners.has(id) || this.#sessionListeners.has(session.id);
   }
 
   recordResponded(claim: Claim, monotonicMs: number): void {
     if (claim.state === "ended") return;
-    this.#disconnected.delete(claim.id);
+    this.#markConnected(claim.id);
     this.#recordUnpolled(claim, monotonicMs);
   }
 
@@ -102,7 +110,20 @@ export class Attachments {
   /** Records that a request for the claim was closed before its response was sent. */
   recordDisconnected(claim: Claim): void {
     if (claim.state !== "ended" && claim.terms.cancelOnDisconnect && !this.#isPolled(claim))
-      this.#disconnected.add(claim.id);
+      this.#markDisconnected(claim);
+  }
+
+  #markDisconnected(claim: Claim): void {
+    this.#markConnected(claim.id);
+    this.#disconnected.set(claim.id, claim);
+    this.#disconnectedBySession.add(claim.session.id, claim);
+  }
+
+  #markConnected(claimId: string): void {
+    const claim = this.#disconnected.get(claimId);
+    if (claim === undefined) return;
+    this.#disconnected.delete(claimId);
+    this.#disconnectedBySession.remove(claim.session.id, claim);
   }
 
   /** Returns true if the claim's client has disconnected, and has no other request for it in flight. */
@@ -117,7 +138,7 @@ export class Attachments {
     const listeners = this.#listeners.get(claim.id);
     this.#listeners.delete(claim.id);
     this.#unpolledSince.delete(claim.id);
-    if (change.state === "ended") this.#disconnected.delete(claim.id);
+    if (change.state === "ended") this.#markConnected(claim.id);
     if (listeners !== undefined) for (const listener of listeners) listener(claim, view());
     const sessionListeners = this.#sessionListeners.get(claim.session.id);
     if (sessionListeners !== undefined) {
@@ -128,17 +149,22 @@ export class Attachments {
 
   /** Removes and returns the waiting claims that have not been polled for `graceMs`. */
   takeUnpolled(monotonicMs: number, graceMs: number): readonly Claim[] {
-    const expired: Claim[] = [];
-    // The map is ordered by time, so stop at the first claim that is still within its grace period.
-    for (const { claim, since } of this.#unpolledSince.values()) {
-      if (monotonicMs - since < graceMs) break;
-      expired.push(claim);
+    const claims = olderThan(this.#unpolledSince.values(), monotonicMs - graceMs).map(({ claim }) => claim);
+    for (const { id } of claims) this.#unpolledSince.delete(id);
+    // Of a claim's grace period and its session's, the one that ends last counts.
+    const expired = claims.filter(
+      ({ session: { id } }) => !this.#sessionPolls.has(id) && !this.#sessionUnpolledSince.has(id),
+    );
+    for (const { sessionId } of olderThan(this.#sessionUnpolledSince.values(), monotonicMs - graceMs)) {
+      this.#sessionUnpolledSince.delete(sessionId);
+      for (const claim of this.#waitingOf(sessionId))
+        if (claim.terms.cancelOnDisconnect && !this.#isPolled(claim) && !this.#unpolledSince.has(claim.id))
+          expired.push(claim);
     }
-    for (const { id } of expired) this.#unpolledSince.delete(id);
     // Skip claims with a request in flight, which may be waiting for quorum confirmation before it starts to
     // poll. The grace period restarts when that request ends.
     const gone = expired.filter((claim) => !this.#hasRequestInFlight(claim));
-    for (const { id } of gone) this.#disconnected.add(id);
+    for (const claim of gone) this.#markDisconnected(claim);
     return gone;
   }
 
@@ -152,10 +178,34 @@ export class Attachments {
     this.#listeners.clear();
     this.#sessionListeners.clear();
     this.#unpolledSince.clear();
-    this.#disconnected.clear();
+    this.#sessionUnpolledSince.clear();
+    for (const id of this.#disconnected.keys()) this.#markConnected(id);
     for (const listeners of all) for (const listener of listeners) listener(undefined, view);
     for (const listeners of allSessionListeners) for (const listener of listeners) listener(undefined);
   }
+}
+
+/** The entries must be ordered by time. */
+function olderThan<T extends { readonly since: number }>(
+  entries: Iterable<T>,
+  latestMs: number,
+): readonly T[] {
+  const older: T[] = [];
+  for (const entry of entries) {
+    if (entry.since > latestMs) break;
+    older.push(entry);
+  }
+  return older;
+}
+
+/** Returns a function that undoes the increment. */
+function count(counts: Map<string, number>, key: string): () => void {
+  counts.set(key, (counts.get(key) ?? 0) + 1);
+  return () => {
+    const remaining = (counts.get(key) ?? 1) - 1;
+    if (remaining > 0) counts.set(key, remaining);
+    else counts.delete(key);
+  };
 }
 
 /** Returns a function that removes the listener. */

@@ -92,7 +92,7 @@ class Driver implements NodeDriver {
   #state: MachineState;
   /** Set while this node is the leader. */
   #leaderTerm: LeaderTerm | undefined;
-  readonly #attachments = new Attachments();
+  readonly #attachments = new Attachments((sessionId) => this.#waitingOf(sessionId));
   readonly #logCache: LogCache;
   readonly #snapshots: Snapshots;
   readonly #divergenceCheck: DivergenceCheck;
@@ -315,12 +315,8 @@ class Driver implements NodeDriver {
   }
 
   watchSession(sessionId: string, listener: SessionListener): () => void {
-    const stop = this.#attachments.watchSession(sessionId, this.#waitingOf(sessionId), listener);
-    return () => {
-      stop();
-      if (this.#leaderTerm === undefined) return;
-      this.#attachments.leaveSession(this.#waitingOf(sessionId), this.#host.monotonicMs());
-    };
+    const stop = this.#attachments.watchSession(sessionId, listener);
+    return () => stop(this.#host.monotonicMs());
   }
 
   *#waitingOf(sessionId: string): Generator<Claim, void, undefined> {

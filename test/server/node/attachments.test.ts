@@ -19,16 +19,54 @@ function grant(): boolean {
 
 beforeEach(() => {
   machine = new TestMachine();
-  attachments = new Attachments();
+  attachments = new Attachments(() => [claim()].filter(({ state }) => state === "waiting"));
   attachments.startTerm([], 0);
   for (const session of ["other", "s"]) machine.open(session);
   machine.acquire("other", "h");
   machine.acquire("s", "w", { waitMs: 5_000 });
 });
 
+function pollClaim(listener: () => void = vi.fn()) {
+  const stop = attachments.watch("w", listener);
+  return (atMs = 0) => {
+    stop();
+    attachments.recordRequestEnded(claim(), atMs);
+  };
+}
+
+function pollSession(listener: () => void = vi.fn()) {
+  const stop = attachments.watchSession("s", listener);
+  return (atMs = 0) => stop(atMs);
+}
+
+it.each([
+  [10, 50],
+  [50, 10],
+])(
+  "the grace period starts at the later of a claim's poll at %i and its session's at %i",
+  (claimMs, sessionMs) => {
+    const polls = [() => pollClaim()(claimMs), () => pollSession()(sessionMs)];
+    for (const poll of claimMs < sessionMs ? polls : polls.toReversed()) poll();
+
+    expect([110, 149, 150, 151].map(unpolledAt)).toEqual([[], [], ["w"], []]);
+  },
+);
+
+it("a session's poll does not visit its waiters", () => {
+  const waitingOf = vi.fn(() => []);
+  attachments = new Attachments(waitingOf);
+
+  for (const atMs of [0, 50, 100]) {
+    pollSession()(atMs);
+    unpolledAt(atMs + 50);
+  }
+
+  expect(waitingOf).not.toHaveBeenCalled();
+});
+
 describe.each([
-  ["its claim", (listener: () => void = vi.fn()) => attachments.watch("w", listener)],
-  ["its session", (listener: () => void = vi.fn()) => attachments.watchSession("s", [claim()], listener)],
+  ["its claim", pollClaim],
+  ["its session", pollSession],
 ])("a waiter that polls %s", (_what, poll) => {
   it("ends its grace period, which restarts after its last poll", () => {
     attachments.recordResponded(claim(), 0);
@@ -36,8 +74,7 @@ describe.each([
     expect(unpolledAt(100)).toEqual([]);
 
     const expired = stops.map((stop) => {
-      stop();
-      attachments.leaveSession([claim()], 200);
+      stop(200);
       return [299, 300, 301].map(unpolledAt);
     });
 
@@ -94,7 +131,7 @@ describe("a waiter that has disconnected", () => {
 
   it("gets a new grace period in a new term, after which it is abandoned", () => {
     attachments.recordDisconnected(claim());
-    attachments.leaveSession([claim()], 0);
+    pollSession()(0);
     attachments.endTerm(view());
     expect([unpolledAt(100), attachments.isAbandoned(claim())]).toEqual([[], false]);
 

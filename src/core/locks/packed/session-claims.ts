@@ -72,7 +72,10 @@ export class PackedSessionClaims implements SessionClaims {
       if (rows.number(position, grantedRevision) > since) positions.push(position);
     // This sort is fast, because most claims were packed in arrival order.
     positions.sort((a, b) => ageOf(a) - ageOf(b) || fenceOf(a) - fenceOf(b));
-    const unpacked = this.busy().filter(({ revision }) => revision > since);
+    // A poll usually finds few changes among many waiters, so filter first.
+    const unpacked: Claim[] = [];
+    for (const claim of this.unpacked.values()) if (claim.revision > since) unpacked.push(claim);
+    unpacked.sort(compareAge);
     let yielded = 0;
     for (const position of positions) {
       for (let next = unpacked[yielded]; next && isBefore(next, position); next = unpacked[++yielded])
