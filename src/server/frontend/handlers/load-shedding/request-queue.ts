@@ -1,8 +1,8 @@
 /**
  * Queues requests under load. Each event loop iteration handles requests for only a few milliseconds. That
  * leaves time for peer messages, disk writes and timers. A leader that spent a full second on client requests
- * would lose leadership. Renewals and health checks go first. Callers and classes take turns, and a caller's
- * new ordinary requests are rejected once its oldest one has waited too long.
+ * would lose leadership. Renewals and health checks go first. Callers and classes take turns, but a caller's
+ * releases get most turns of its ordinary requests. A caller's new ordinary requests are rejected once its oldest one has waited too long.
  */
 import type { RequestClass } from "../../../../api/routes.ts";
 import { present } from "../../../../base/assert.ts";
@@ -15,6 +15,8 @@ const sliceMs = 10;
 const postponedMsMax = 40;
 /** Clients time out and retry after a few seconds, so a later response would be wasted work. */
 const waitMsMax = 1_000;
+/** A release frees what the next acquire may need. The bound keeps a flood of releases from starving the acquires. */
+const turnsYieldedMax = 7;
 /** Approximate memory used by a queued request, apart from its text. */
 const overheadBytes = 512;
 
@@ -53,6 +55,8 @@ export const realLoop: EventLoop = {
 
 /** One caller's queued requests of one class. Invariant: not empty. */
 interface Backlog {
+  /** The turns in a row that it has passed to its caller's releases. */
+  turnsYielded: number;
   readonly requestClass: RequestClass;
   readonly realm: string;
   readonly requests: LinkedList<{ readonly request: IncomingRequest; readonly sinceMs: number }>;
@@ -107,7 +111,7 @@ export class RequestQueue {
   }
 
   #addBacklog(requestClass: RequestClass, realm: string): Backlog {
-    const backlog: Backlog = { requestClass, realm, requests: new LinkedList() };
+    const backlog: Backlog = { requestClass, realm, requests: new LinkedList(), turnsYielded: 0 };
     this.#backlogs.set(keyOf(requestClass, realm), backlog);
     (isUrgent(requestClass) ? this.#urgent : this.#others).add(backlog);
     return backlog;
@@ -152,14 +156,23 @@ export class RequestQueue {
   }
 
   #handleNextOf(rotation: LinkedList<Backlog>): void {
-    const backlog = takeOldest(rotation);
-    const { requestClass, realm, requests } = backlog;
+    const next = takeOldest(rotation);
+    const { requestClass, realm, requests } = this.#userOfTurn(next);
     const { request } = takeOldest(requests);
-    if (requests.size > 0) rotation.add(backlog);
+    if (next.requests.size > 0) rotation.add(next);
     else this.#backlogs.delete(keyOf(requestClass, realm));
     this.#bytes[requestClass].release(realm, bytesOf(request));
     const { order } = request;
     this.#handle(order === undefined || isUrgent(requestClass) ? request : takeOldest(order));
+  }
+
+  /** A backlog's last release keeps its own turn, so that no empty backlog stays in the rotation. */
+  #userOfTurn(backlog: Backlog): Backlog {
+    const mayYield = backlog.requestClass === "ordinary" && backlog.turnsYielded < turnsYieldedMax;
+    const releases = mayYield ? this.#backlogs.get(keyOf("release", backlog.realm)) : undefined;
+    const yields = releases !== undefined && releases.requests.size > 1;
+    backlog.turnsYielded = yields ? backlog.turnsYielded + 1 : 0;
+    return yields ? releases : backlog;
   }
 
   #handle(request: IncomingRequest): void {

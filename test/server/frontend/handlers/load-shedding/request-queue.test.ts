@@ -253,3 +253,27 @@ describe("a backlogged request queue and the node's other work", () => {
     expect(handledPerIteration(["accept", "accept", "apply", "none"], "renewal")).toEqual([10, 10, 10, 10]);
   });
 });
+
+it("a caller's releases get most turns of its acquires, and none of another caller's", () => {
+  let nowMs = 0;
+  const turns: (() => void)[] = [];
+  const queue = new RequestQueue(Infinity, { nowMs: () => nowMs, afterTurn: (run) => turns.push(run) });
+  const handled: string[] = [];
+  const submit = (requestClass: RequestClass, realm: string) =>
+    queue.submit(
+      requestClass,
+      arrival(() => handled.push(`${requestClass} ${realm}`), unexpected, realm),
+    );
+  queue.submit(
+    "ordinary",
+    arrival(() => void (nowMs += 15)),
+  );
+  for (let i = 0; i < 100; i++) for (const realm of ["a", "b"]) submit("ordinary", realm);
+  for (let i = 0; i < 100; i++) submit("release", "a");
+
+  while (turns.length > 0) turns.shift()?.();
+
+  const countOf = (name: string) => handled.slice(0, 48).filter((each) => each === name).length;
+  expect(["release a", "ordinary a", "ordinary b"].map(countOf)).toEqual([30, 2, 16]);
+  expect(handled).toHaveLength(300);
+});

@@ -222,6 +222,7 @@ describe("semaphore permits", () => {
     expect(shown.body["queue"]).toEqual([
       {
         claimId: b,
+        lease: expect.objectContaining({ ttlMs: 15_000, named: false }),
         sessionRef: expect.any(String),
         owner: "job",
         waitedMs: expect.any(Number),
