@@ -173,6 +173,8 @@ function denialFailure(
   const { status, problem } = response;
   if (dequeued !== undefined) return dequeuedFailure(dequeued, problem);
   const text = JSON.stringify(problem);
+  if (problem.reason === "queue-too-long")
+    return apiFailure({ status: 423, text, body: { ...problem, code: "wait-timeout" } });
   if (problem.code !== "already-held") return apiFailure({ status, text, body: problem });
   const [code, detail] =
     error instanceof NotAcquiredError

@@ -13,6 +13,7 @@ export interface Operation {
   readonly op: "acquire" | "release";
   readonly claimId: string;
   readonly lock?: string;
+  readonly waitMs?: number | undefined;
 }
 
 export interface GatewayResponse {
@@ -105,10 +106,12 @@ function operationsIn({ method, url = "" }: IncomingMessage, body: string): read
     op,
     claimId,
     lock,
+    waitMs,
     resources,
   }: Operation & { resources?: Operation[] }): Operation => ({
     op,
     claimId,
+    waitMs,
     lock: lock ?? resources?.[0]?.lock ?? decodeURIComponent(/locks\/(.*):acquire/.exec(url)?.[1] ?? ""),
   });
   if (url === "/v1/batch") return JSON.parse(body).operations.map(fieldsOf);

@@ -182,6 +182,7 @@ const elsewhere = [
   "overloaded claims",
   "overloaded queue",
   "overloaded buffers",
+  "quota expectedWaitMs",
   "quota lostHolders",
   "quota stepsPerHold",
 ];

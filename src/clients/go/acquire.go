@@ -182,7 +182,7 @@ func (a *acquisition) attempt(ctx context.Context, s *session, p *place) (*Lock,
 	ctx, stop := joined(ctx, l.ctx)
 	defer stop()
 	body := maps.Clone(a.fields)
-	body["claimId"], body["waitMs"], body["pollMs"] = l.claim, a.wait.Milliseconds(), 0
+	body["claimId"], body["waitMs"], body["pollMs"] = l.claim, a.claimWait(ctx).Milliseconds(), 0
 	r := request{method: "POST", path: "/v1/claims", session: s.id, body: body, newFields: a.standbyFields(), place: p}
 	if a.client.isNamed() {
 		a.addNamedFields(body)
@@ -229,8 +229,20 @@ func (a *acquisition) attempt(ctx context.Context, s *session, p *place) (*Lock,
 		err = notAcquired(a.name, last.Reason, last.claimView)
 	} else if last.Code == "locked" {
 		err = notAcquired(a.name, last.Code, last.claimView)
+	} else if last.Reason == "queue-too-long" {
+		err = notAcquired(a.name, "wait-timeout", last.claimView)
 	}
 	return nil, last, err
+}
+
+// claimWait tells the leader how long the caller can wait. The margin lets the context end first, even if the clocks drift.
+func (a *acquisition) claimWait(ctx context.Context) time.Duration {
+	deadline, ok := ctx.Deadline()
+	if !ok {
+		return a.wait
+	}
+	left := max(0, min(a.wait, time.Until(deadline)))
+	return min(a.wait, left+left/20+50*time.Millisecond)
 }
 
 func (a *acquisition) reportWait(ctx context.Context, claim claimView) {
@@ -258,7 +270,7 @@ func (a *acquisition) prepareRetry(ctx context.Context, s *session, last respons
 			return notAcquired(a.name, "locked", claimView{Reason: "session-closed"})
 		}
 		return nil
-	case rejection == nil || errors.Is(err, ErrLost):
+	case rejection == nil || errors.Is(err, ErrLost) || last.Reason == "queue-too-long":
 		return err
 	case hasCode(err, "cancelled", "wait-timeout", "forgotten"), last.Code == "claim-conflict" && last.Forgotten,
 		last.Code == "claim-ended" && last.Reason != "revoked":

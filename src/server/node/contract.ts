@@ -24,15 +24,23 @@ export type Reply<T> =
   /** Leadership was lost, so the command may or may not take effect. Retry with the same IDs. */
   | { readonly kind: "indeterminate" }
   /**
-   * The command did not and will not take effect: the queue or the log is full, or there is no memory for
-   * more notes or claims.
+   * The command did not and will not take effect: replication is behind, the queue or the log is full, or there is
+   * no memory for more notes or claims.
    */
-  | { readonly kind: "overloaded"; readonly reason: "queue" | "log-full" | "notes" | "claims" }
+  | { readonly kind: "overloaded"; readonly reason: "requests" | "queue" | "log-full" | "notes" | "claims" }
+  | QueueTooLong
   /**
    * The command did not take effect, because members could not have received or decoded its log entry.
    * Request validation should have rejected the command.
    */
   | { readonly kind: "unwritable" };
+
+/** This try of an acquire was not proposed, because its wait would time out (`wait-admission.ts`). */
+export interface QueueTooLong {
+  readonly kind: "queue-too-long";
+  readonly expectedMs: number;
+  readonly expectedMsMax: number;
+}
 
 /** This node is not the leader, so nothing was proposed or read. `leader` is the leader's name, if known. */
 export interface NotLeading {

@@ -16,6 +16,7 @@ import { raiseFenceVersion } from "../../core/locks/versions.ts";
 import { replicasWithout } from "../../core/raft/configuration.ts";
 import type { Raft } from "../../core/raft/raft.ts";
 import type { LogIndex, ReadReady } from "../../core/raft/types.ts";
+import { AppendWindow } from "./append-window.ts";
 import type { Attachments } from "./attachments.ts";
 import { Cancellations } from "./cancellations.ts";
 import { type ClusterClock, createClusterClock } from "./clock.ts";
@@ -23,7 +24,7 @@ import type { HoldfastNode, NotLeading, Proposal, ReadReply, Reply, View } from 
 import { agreedWallMs, fenceFloorAt } from "./fence-floor.ts";
 import { HandOffs } from "./hand-offs.ts";
 import type { NodeHost, RetainedOptions } from "./host.ts";
-import { ProposalAdmission } from "./proposal-admission.ts";
+import { classOf, ProposalAdmission } from "./proposal-admission.ts";
 import {
   PendingProposals,
   type ProposalCallback,
@@ -44,6 +45,7 @@ import {
   quorumBudgetOf,
 } from "./state-budget.ts";
 import { UndeliveredGrants } from "./undelivered-grants.ts";
+import { WaitAdmission } from "./wait-admission.ts";
 
 /** The parts of the node that outlive a term. */
 export interface LeaderTermDeps {
@@ -85,6 +87,7 @@ export class LeaderTerm {
   readonly term: number;
   readonly roundTrips = new RoundTrips();
   readonly #admission = new ProposalAdmission();
+  readonly #waits = new WaitAdmission();
   readonly #deps: LeaderTermDeps;
   readonly #options: RetainedOptions;
   readonly #host: NodeHost;
@@ -95,6 +98,7 @@ export class LeaderTerm {
   readonly #startMs: number;
   readonly #queue = new ProposalQueue();
   readonly #pending = new PendingProposals();
+  readonly #window: AppendWindow;
   readonly #handOffs: HandOffs | undefined;
   readonly #reads = new Reads();
   readonly #undelivered = new UndeliveredGrants({
@@ -137,6 +141,7 @@ export class LeaderTerm {
     this.#raft = raft;
     this.#attachments = attachments;
     this.#handOffs = options.limits.defersWaiters ? new HandOffs() : undefined;
+    this.#window = new AppendWindow(options.raft.electionTicks);
     this.#startMs = raft.lastTime();
     this.#clock = createClusterClock({
       stepMaxMs: 2 * options.tickMs,
@@ -191,6 +196,8 @@ export class LeaderTerm {
       queuedMax: this.#options.limits.queuedProposals,
     });
     if (reason !== undefined) return reply({ kind: "overloaded", reason });
+    const tooLong = this.#waits.check(this.#state, proposal);
+    if (tooLong !== undefined) return reply(tooLong);
     const textLength = addedTextLength(this.#state, proposal);
     if (
       textLength > 0 &&
@@ -212,14 +219,16 @@ export class LeaderTerm {
     const extraBytes = commandExtraBytes(proposal);
     this.#pendingTextLength += textLength;
     this.#pendingExtraBytes += extraBytes;
+    this.#waits.recordProposed(this.#state, proposal);
     const waiter: ProposalCallback = (result) => {
+      this.#waits.recordSettled(proposal);
       this.#pendingTextLength -= textLength;
       this.#pendingExtraBytes -= extraBytes;
       reply(result.kind === "applied" ? result : this.#toFailureReply(result));
     };
     if (this.#handOffs?.mayDefer(this.#state, proposal, this.#pending.size) === true)
       this.#queue.addDeferred(proposal, waiter);
-    else this.#queue.add(proposal, waiter);
+    else this.#queue.add(proposal, waiter, classOf(proposal) === "ordinary");
     this.#deps.requestTurn();
   }
 
@@ -259,6 +268,7 @@ export class LeaderTerm {
     result: Exclude<ProposalResult, { kind: "applied" }>,
   ): Exclude<Reply<never>, { kind: "applied" }> {
     if (result.kind === "unknown") return { kind: "indeterminate" };
+    if (result.kind === "shed") return { kind: "overloaded", reason: "requests" };
     return result.kind === "unwritable" ? result : this.#deps.notLeadingNow();
   }
 
@@ -347,9 +357,11 @@ export class LeaderTerm {
   tick(): void {
     this.#queue.recordTick();
     this.#handOffs?.tick();
+    if (this.#window.tick()) this.#queue.shed();
     if (this.#queue.size > 0) this.#deps.requestTurn();
     const now = this.#stamp();
     if (!this.isServing) return;
+    this.#waits.tick(now);
     const { settings } = this.#state;
     assert(settings !== undefined, "a serving leader has settings");
     const { disconnectGraceMs } = settings;
@@ -484,7 +496,7 @@ export class LeaderTerm {
     let size = 0;
     let tried = 0;
     for (const { proposal, waiter } of taken) {
-      if (size >= batchBytesMax) break;
+      if (size >= batchBytesMax || (!this.#window.isOpen && proposal.kind !== "keep-alive")) break;
       tried++;
       const bytes = encodeStamped(proposal, wallMs);
       const command = bytes.length <= commandBytesMax ? tryDecode(bytes) : undefined;
@@ -494,10 +506,12 @@ export class LeaderTerm {
       }
       batch.push({ bytes, command, waiter });
       size += bytes.length;
+      this.#window.recordAppended(bytes.length);
     }
     // Requeue the remaining proposals. They are picked up in the next turn, after this batch has been
     // written.
     this.#queue.putBack(taken.slice(tried));
+    this.#window.recordHeld(!this.#window.isOpen && this.#queue.size > 0);
     if (batch.length === 0) return;
     const entries = batch.map(({ bytes }) => bytes);
     const result = this.#raft.propose(entries, this.#stamp());
@@ -516,7 +530,7 @@ export class LeaderTerm {
     if (capacity === 0) return [];
     if (!this.#isBootstrapped) return this.#queue.takeOnly("found");
     if (this.#deps.logFullness() === "exhausted") return this.#queue.takeOnly("advance-time");
-    return this.#queue.takeBatch(Math.min(capacity, batchMax));
+    return this.#queue.takeBatch(Math.min(capacity, batchMax), !this.#window.isOpen);
   }
 
   // ---- applying -------------------------------------------------------------------------------------------
@@ -536,7 +550,9 @@ export class LeaderTerm {
     changes: readonly ClaimChange[],
   ): void {
     this.#handOffs?.record(changes);
+    this.#waits.recordChanges(this.#state, changes);
     if (index >= this.#raft.termStartIndex) this.#recordGrants(changes, index);
+    if (this.#pending.commandOf(index, term) !== undefined) this.#window.recordApplied();
     this.#pending.settle(index, term, outcome);
     if (index === this.#raft.termStartIndex) this.#startAttachments();
     for (const change of changes) this.#attachments.handleChange(change, this.view);

@@ -3,7 +3,7 @@
  * commands that free something, and for the record that work has finished: a job whose record is rejected runs
  * again. Records get only a part of the reserve, so that they cannot keep releases out.
  */
-import { commandClasses } from "../../api/routes.ts";
+import { commandClasses, type RequestClass } from "../../api/routes.ts";
 import type { WriteNoteCommand } from "../../core/locks/commands.ts";
 import { attemptsOf, isOpen } from "../../core/locks/jobs/attempt-store.ts";
 import { noteNameOf } from "../../core/locks/notes/note-store.ts";
@@ -32,7 +32,7 @@ export class ProposalAdmission {
     const { isLogFull, queued, queuedMax } = load;
     if (!isLogFull && this.#records.size > 0) this.#records.clear();
     if (!isLogFull && queued < queuedMax) return undefined;
-    const commandClass = commandClasses[addsKeys(proposal) ? "acquire" : proposal.kind];
+    const commandClass = classOf(proposal);
     if (commandClass === "release") return queued < 2 * queuedMax ? undefined : "queue";
     const key = commandClass === "record" ? recordKeyOf(state, proposal) : undefined;
     if (key === undefined) return isLogFull ? "log-full" : "queue";
@@ -43,6 +43,10 @@ export class ProposalAdmission {
     this.#records.set(key, count + 1);
     return undefined;
   }
+}
+
+export function classOf(proposal: Proposal): RequestClass {
+  return commandClasses[addsKeys(proposal) ? "acquire" : proposal.kind];
 }
 
 /** Identifies the hold and the kind of record. Returns undefined unless the proposal records finished work. */

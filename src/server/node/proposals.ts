@@ -16,6 +16,8 @@ export type ProposalResult =
   | { readonly kind: "unknown" }
   /** Never appended, so it did not and will not take effect. */
   | { readonly kind: "never" }
+  /** Never appended, because replication was behind. */
+  | { readonly kind: "shed" }
   /**
    * Never appended, because members would be unable to receive or decode the entry. Request validation should
    * have rejected the command.
@@ -28,6 +30,8 @@ export type ProposalCallback = (result: ProposalResult) => void;
 export interface QueuedProposal {
   readonly proposal: Proposal;
   readonly waiter: ProposalCallback;
+  /** True for a client's proposal of the ordinary class. */
+  readonly isSheddable?: boolean;
 }
 
 /** The result of one session's renewal. */
@@ -66,14 +70,14 @@ export class ProposalQueue {
     return this.#proposals.length;
   }
 
-  add(proposal: Proposal, waiter: ProposalCallback): void {
-    this.#proposals.push({ proposal, waiter });
+  add(proposal: Proposal, waiter: ProposalCallback, isSheddable = false): void {
+    this.#proposals.push({ proposal, waiter, isSheddable });
   }
 
   /** Queues a proposal that goes with the next one, with a keepalive, or on the next tick. It keeps its order. */
   addDeferred(proposal: Proposal, waiter: ProposalCallback): void {
     this.#deferred++;
-    this.add(proposal, waiter);
+    this.add(proposal, waiter, true);
   }
 
   addFirst(proposal: Proposal, waiter: ProposalCallback): void {
@@ -110,18 +114,26 @@ export class ProposalQueue {
 
   /**
    * Takes at most `max` proposals. Renewals go first (rule 5). Otherwise another entry could expire a session
-   * whose renewal has already arrived.
+   * whose renewal has already arrived. With `isHeld`, takes only the renewals that are due.
    */
-  takeBatch(max: number): readonly QueuedProposal[] {
+  takeBatch(max: number, isHeld = false): readonly QueuedProposal[] {
     if (this.#deferred === this.#proposals.length && this.#keepAlives.length === 0) return [];
     this.#deferred = 0;
-    const isRenewing = this.#proposals.length > 0 || this.#isKeepAliveDue();
+    const isRenewing = (!isHeld && this.#proposals.length > 0) || this.#isKeepAliveDue();
     const renewals: QueuedProposal[] = [];
     while (isRenewing && this.#keepAlives.length > 0 && renewals.length < max) {
       renewals.push(batchRenewals(this.#keepAlives.splice(0, keepAliveItemsMax)));
       this.#ticksSinceRenewal = 0;
     }
-    return [...renewals, ...this.#proposals.splice(0, max - renewals.length)];
+    return isHeld ? renewals : [...renewals, ...this.#proposals.splice(0, max - renewals.length)];
+  }
+
+  /** Fails the sheddable proposals. The others keep their order. */
+  shed(): void {
+    const shed = this.#proposals.filter(({ isSheddable }) => isSheddable === true);
+    this.#proposals = this.#proposals.filter(({ isSheddable }) => isSheddable !== true);
+    this.#deferred = 0;
+    for (const { waiter } of shed) waiter({ kind: "shed" });
   }
 
   /** Takes only the proposals of this kind, leaving the rest queued. */

@@ -2,6 +2,7 @@
 import { Agent, get } from "node:http";
 import { expect } from "vitest";
 import { pause } from "../../support/wait.ts";
+import { Gateway, problem, resultForEach } from "../gateway.ts";
 import { type Scenario, startCluster } from "../scene.ts";
 
 const ttlMs = 9_000;
@@ -21,6 +22,23 @@ async function takeFreeSlots(url: string, agents: Agent[]): Promise<void> {
 }
 
 export const overload: readonly Scenario[] = [
+  {
+    title: "sends the time that its caller has left, and is not acquired if the queue is too long for that",
+    needs: ["failover"],
+    async run(scene) {
+      const { client, gateway } = await Gateway.start(scene);
+      const tooLong = problem(429, "quota", { limit: "expectedWaitMs", max: 1, reason: "queue-too-long" });
+      gateway.intercept = (each) =>
+        each.operations[0]?.op === "acquire" ? resultForEach(each, tooLong) : each.forward();
+
+      const { error } = await client.request(scene.name("a"), { waitMs: 60_000 }).reply;
+
+      const acquires = gateway.operations.filter(({ op }) => op === "acquire");
+      expect([error, new Set(acquires.map(({ claimId }) => claimId)).size]).toEqual(["not-acquired", 1]);
+      expect(acquires[0]?.waitMs).toBeGreaterThan(30_000);
+      expect(acquires[0]?.waitMs).toBeLessThan(66_000);
+    },
+  },
   {
     title: "keeps and releases its lock over new connections while the node is at its connection limit",
     isCostly: true,

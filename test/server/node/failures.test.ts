@@ -101,6 +101,9 @@ it("proposals that exceed the size of one write are appended by the next, in ord
   const fixture = new DriverFixture().lead();
   const session = { kind: "open-session", ttlMs: 60_000, lockDelayMs: 0, label: "" } as const;
   const metadata = Array.from({ length: 250 }, (_, i) => [`k${100 + i}`, "v".repeat(4_000)] as const);
+  // These widen the append window.
+  for (const id of "tuvwxyz") fixture.propose({ ...session, sessionId: id, sessionRef: id, metadata });
+  fixture.settle();
   const before = fixture.stored.size;
   const replied: string[] = [];
   fixture.isDiskSlow = true;

@@ -65,6 +65,8 @@ def rejection_error(problem: Json, name: str | None = None) -> HoldfastError:
     if problem.get("ended", {}).get("lostHolds"):
         text = "this named holder lost its locks, and others may have worked meanwhile"
         return LockLost("lock-lost", f"{text}: call release_all() to acknowledge the loss", problem)
+    if name is not None and problem.get("reason") == "queue-too-long":
+        return NotAcquired("wait-timeout", f"{name} was not acquired: {problem.get('detail')}", problem)
     if name is None or code not in ("locked", "wait-timeout", "superseded", "deadlock"):
         return HoldfastError(code, problem.get("detail", code), problem)
     text = f"{name} was not acquired"

@@ -200,7 +200,7 @@ export class Keys {
       if (reply.kind === "overloaded") this.#host.onLimit?.("overloaded", reply.reason, rejected);
       if (reply.kind === "applied" && reply.outcome.kind === "quota")
         this.#host.onLimit?.("quota", reply.outcome.limit, rejected);
-      if (reply.kind === "overloaded" && (reply.reason === "queue" || reply.reason === "log-full"))
+      if (reply.kind === "overloaded" && reply.reason !== "notes" && reply.reason !== "claims")
         return this.#shed(requests, new ErrorReply(`TRYAGAIN overloaded (${reply.reason})`));
       if (reply.kind === "not-leader" || reply.kind === "indeterminate") return this.#finish(requests);
       const outcome = reply.kind === "applied" ? reply.outcome.kind : reply.kind;

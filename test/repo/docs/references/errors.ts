@@ -20,7 +20,8 @@ export const reasons: Readonly<Record<string, Described<string>>> = {
     "hand-back": "The previous holder may still be working.",
     deadlock: "Waiting would complete a wait-for cycle. Only in a rejection.",
     timeout: "`waitMs` elapsed, and the cause is no longer known.",
-  } satisfies Described<BlockReason | "timeout">,
+    "queue-too-long": "The wait [would time out](clients.md#a-popular-lock). Only in a 429 `quota`.",
+  } satisfies Described<BlockReason | "timeout" | "queue-too-long">,
   "Ended claims": {
     released: "The client released it.",
     cancelled: "The client cancelled it or disconnected before receiving the grant.",
@@ -83,7 +84,8 @@ export const reasons: Readonly<Record<string, Described<string>>> = {
     "log-full": "The log has reached `node.logBytes`.",
     notes: "The memory limit for labels and metadata has been reached.",
     claims: "The memory limit for live claims has been reached.",
-    requests: "The node has too many pending requests.",
+    requests:
+      "The node has too many pending requests, or writes arrive faster than the cluster replicates them.",
     connection: "This connection has too many pending requests or unread responses.",
     connections: "The node has reached `node.connections`.",
     memory: "The memory limit for in-flight request bodies has been reached.",

@@ -413,6 +413,12 @@ export function unappliedProblem(
         detail: "Leadership was lost mid-request, so the outcome is unknown. Retry with the same IDs.",
         ...(generatedIds === undefined ? undefined : { fields: generatedIds }),
       };
+    case "queue-too-long":
+      return {
+        code: "quota",
+        detail: `The queue is too long: the wait would take about ${reply.expectedMs} ms, and waiters are timing out. Retry later, or wait longer.`,
+        fields: { limit: "expectedWaitMs", max: reply.expectedMsMax, reason: reply.kind },
+      };
     case "unwritable":
       return reportBug(options, new Error("accepted a request that cannot be encoded as a log entry"), "");
     default:
@@ -446,6 +452,7 @@ function quotaRemedyOf(limit: string): string {
 }
 
 const overloadMessages = {
+  requests: "The cluster replicates more slowly than writes arrive. Back off and retry.",
   queue: "This node's request queue is full. Back off and retry.",
   notes:
     "The memory limit for labels and metadata has been reached, or your access token's share of it. Use shorter values, or release claims.",

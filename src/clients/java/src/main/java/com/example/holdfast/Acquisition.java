@@ -154,6 +154,13 @@ final class Acquisition implements Recovery.Participant {
     });
   }
 
+  /** Tells the leader how long the caller can wait. The margin lets this client's timer fire first. */
+  private long nextWaitMs() {
+    long limitMs = Math.min(request.deadlineMs, request.waitMs);
+    long leftMs = Math.max(0, Math.min(claimWaitMs, limitMs - (Clock.now() - begun)));
+    return Math.min(claimWaitMs, leftMs + leftMs / 20 + 50);
+  }
+
   private void handlePlace(Session session, Places.Place place) {
     boolean isStalled = place.stalledMs >= client.cluster.timeoutMs;
     if (client.scope.isOpen() && session.isLive() && !isStalled) {
@@ -196,7 +203,7 @@ final class Acquisition implements Recovery.Participant {
       return;
     }
     Map<String, Object> body = new HashMap<>(fields);
-    body.putAll(Map.of("claimId", claim.id, "waitMs", isProbing ? 0 : claimWaitMs, "pollMs", 0));
+    body.putAll(Map.of("claimId", claim.id, "waitMs", isProbing ? 0 : nextWaitMs(), "pollMs", 0));
     if (outer != null) {
       body.putIfAbsent("beside", outer.id);
     }
@@ -347,6 +354,8 @@ final class Acquisition implements Recovery.Participant {
       } else {
         next();
       }
+    } else if (response.reason().equals("queue-too-long")) {
+      fail(NotAcquiredException.of(request.toString(), "wait-timeout", response.reason()));
     } else if (Set.of("cancelled", "wait-timeout", "forgotten").contains(error.code())
         || response.hasCode("claim-conflict") && response.body.isTrue("forgotten")
         || response.hasCode("claim-ended") && !response.reason().equals("revoked")) {
