@@ -141,6 +141,7 @@ export class SimMember {
   #tickMissed = false;
   /** When the snapshot in progress began. */
   snapshotSinceMs: number | undefined;
+  snapshotMadeAtMs = -Infinity;
   /** The number of side effects until the process crashes mid-turn. Undefined if no crash is scheduled. */
   #fuse: number | undefined;
 
@@ -298,7 +299,8 @@ export class SimMember {
         ],
         trace: (event) => {
           if (event.kind === "snapshot-begun") this.snapshotSinceMs = scheduler.now;
-          if (event.kind === "snapshot-made") this.snapshotSinceMs = undefined;
+          if (event.kind === "snapshot-made")
+            [this.snapshotSinceMs, this.snapshotMadeAtMs] = [undefined, scheduler.now];
           journal?.traced(event);
           recorder.traced(this, event);
         },

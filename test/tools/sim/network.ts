@@ -14,6 +14,8 @@ export interface NetworkFaults {
   readonly delayMin: number;
   readonly delayMax: number;
   readonly reorder: boolean;
+  /** The bandwidth for appends and snapshot parts. As on a paced link, other messages overtake those. */
+  readonly bytesPerMs?: number | undefined;
   /** If true, every message passes through the real codec. */
   readonly encode: boolean;
 }
@@ -55,6 +57,8 @@ export function createSimNetwork(seed: number, scheduler: Scheduler, configured:
   let slowed = new Map<string, number>();
   let undialable = new Map<string, number>();
   const streams = new Map<string, Prng>();
+  /** When each link will have transmitted its appends and snapshot parts. */
+  const busyUntil = new Map<string, number>();
   const lastArrival = new Map<string, number>();
   /** When each link was last cut. */
   const cutAt = new Map<string, number>();
@@ -75,13 +79,23 @@ export function createSimNetwork(seed: number, scheduler: Scheduler, configured:
    * Returns a message's arrival time. Each `lane` of a link has its own ordering, so lanes do not delay each
    * other.
    */
-  function arrival(link: string, random: Prng, isOrdered: boolean, lane = link): number {
+  function arrival(link: string, random: Prng, isOrdered: boolean, lane = link, waitMs = 0): number {
     const spreadMs = random.next() * (faults.delayMax - faults.delayMin);
-    const time = scheduler.now + faults.delayMin + spreadMs + (slowed.get(link) ?? 0);
+    const time = scheduler.now + waitMs + faults.delayMin + spreadMs + (slowed.get(link) ?? 0);
     if (!isOrdered) return time;
     const ordered = Math.max(time, lastArrival.get(lane) ?? 0);
     lastArrival.set(lane, ordered);
     return ordered;
+  }
+
+  /** Returns how long the message waits for the link and occupies it. */
+  function transmissionMs(link: string, message: PeerMessage): number {
+    const { bytesPerMs } = configured;
+    if (bytesPerMs === undefined || (message.kind !== "append" && message.kind !== "snapshot-part")) return 0;
+    const until =
+      Math.max(scheduler.now, busyUntil.get(link) ?? 0) + encodeMessage(message).length / bytesPerMs;
+    busyUntil.set(link, until);
+    return until - scheduler.now;
   }
 
   /** Adds `amount` to a link's counter and returns a function that undoes it. */
@@ -134,11 +148,15 @@ export function createSimNetwork(seed: number, scheduler: Scheduler, configured:
       }
       if (copies === 2) counts.duplicated++;
       const bytes = faults.encode ? encodeMessage(message) : undefined;
+      const waitMs = transmissionMs(link, message);
       for (let copy = 0; copy < copies; copy++) {
-        scheduler.at(arrival(link, random, !faults.reorder, lane), () => {
-          // A cut also drops messages that are already in flight.
-          if (!cuts.has(link)) deliver(bytes === undefined ? message : decodeMessage(bytes));
-        });
+        scheduler.at(
+          arrival(link, random, !faults.reorder, waitMs > 0 ? `${link} bulk` : lane, waitMs),
+          () => {
+            // A cut also drops messages that are already in flight.
+            if (!cuts.has(link)) deliver(bytes === undefined ? message : decodeMessage(bytes));
+          },
+        );
       }
     },
     carry(from, to, deliver) {

@@ -75,6 +75,8 @@ export interface Plan {
   readonly loss: number;
   readonly duplication: number;
   readonly delayMax: number;
+  /** The bandwidth of each link between members. Unlimited by default. */
+  readonly bytesPerMs?: number;
   readonly reorder: boolean;
   /** If true, peer messages pass through the real codec. */
   readonly encode: boolean;
@@ -274,15 +276,12 @@ export function planOf(seed: number): Plan {
     staysBroken: random.chance(0.4),
     faults: faultKinds.filter((kind) => random.chance(isGrayFailure(kind) ? 0.1 : 0.3)),
   };
-  return { ...plan, ...inequalityOf(seed, plan), ...replicationFor(plan) };
+  return { ...plan, ...inequalityOf(seed, plan), ...bandwidthOf(seed) };
 }
 
-/**
- * With one entry per append and the slowest disks, a cluster commits about 120 entries per second. 200 clients
- * retry faster than that, so the backlog would grow forever, and no liveness check would apply.
- */
-function replicationFor({ clients, appendBytesMax, diskMaxMs }: Plan): Partial<Plan> {
-  return clients >= 200 && appendBytesMax === 1 && diskMaxMs >= 10 ? { appendBytesMax: 1 << 20 } : {};
+/** In a tenth of the seeds, the links between members carry 2 Mbit/s. */
+function bandwidthOf(seed: number): Partial<Plan> {
+  return createPrng(seed, "bandwidth").chance(0.1) ? { bytesPerMs: 250 } : {};
 }
 
 /** In two thirds of the seeds, other clients' requests come in bursts that outlast the queue's time slice. */

@@ -157,7 +157,7 @@ export class World implements FaultWorld {
     this.plan = plan;
     this.scheduler = createScheduler(() => undefined);
     const { loss, duplication, delayMax, reorder, encode } = plan;
-    const delays = { delayMin: 0.1, delayMax };
+    const delays = { delayMin: 0.1, delayMax, bytesPerMs: plan.bytesPerMs };
     this.network = createSimNetwork(seed, this.scheduler, { loss, duplication, reorder, encode, ...delays });
     this.recorder = new Recorder({
       now: () => this.scheduler.now,
