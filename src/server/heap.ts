@@ -27,11 +27,22 @@ const crowdedCountMin = 3;
 const frequentMs = 500;
 /** The garbage that a node's old generation may accumulate under heavy load. */
 const heavyLoadGarbageBytes = 128 << 20;
+/** A smaller memory budget has no room for a heavy load's garbage beside the snapshot process. */
+const roomyBudgetBytes = 512 << 20;
+
+export function hasRoomForGarbage(budgetBytes: number): boolean {
+  return budgetBytes >= roomyBudgetBytes;
+}
 
 /** Decides whether the young generation, which consists of two semi-spaces, may grow. */
 export class YoungGenerationPolicy {
   #capacityBytes = 0;
   #crowdedCount = 0;
+  readonly #capacityBytesMax: number;
+
+  constructor(budgetBytes = Infinity) {
+    this.#capacityBytesMax = hasRoomForGarbage(budgetBytes) ? Infinity : semiSpaceBytes / 2;
+  }
 
   /** Takes the state of the semi-space after a collection. Many requests in flight leave it crowded. */
   mayGrow(usedBytes: number, capacityBytes: number, sinceLastMs: number): boolean {
@@ -39,6 +50,7 @@ export class YoungGenerationPolicy {
     // V8 doubles the capacity in each step, and reports slightly less than a power of two.
     if (capacityBytes > 1.5 * this.#capacityBytes) this.#crowdedCount = 0;
     this.#capacityBytes = capacityBytes;
+    if (capacityBytes >= 0.75 * this.#capacityBytesMax) return false;
     if (capacityBytes < 0.75 * semiSpaceBytes) return isFrequent;
     const step = isFrequent && usedBytes > crowdedShare * capacityBytes ? 1 : -1;
     this.#crowdedCount = Math.min(crowdedCountMin, Math.max(0, this.#crowdedCount + step));
@@ -56,9 +68,9 @@ export function oldGrowthPercent(survivorBytes: number, liveBytes: number): numb
 }
 
 /** Applies the policy after every minor collection, unless the operator has configured the young generation. */
-export function limitYoungGeneration(): void {
+export function limitYoungGeneration(budgetBytes?: number): void {
   if (!maySet(/semi.space|max.heap.size/)) return;
-  const policy = new YoungGenerationPolicy();
+  const policy = new YoungGenerationPolicy(budgetBytes);
   let lastMs = performance.now();
   const setFactor = flagSetter("semi-space-growth-factor");
   afterCollection(constants.NODE_PERFORMANCE_GC_MINOR, () => {
@@ -70,15 +82,15 @@ export function limitYoungGeneration(): void {
 
 /**
  * Collects the old generation whenever it has grown by half, unless the operator has configured it. Only a process
- * that serves clients relaxes this under heavy load. A node calls this once its state is loaded, because more
+ * that serves clients, and has room for it, relaxes this under heavy load. A node calls this once its state is loaded, because more
  * collections would delay its startup.
  */
-export function limitOldGeneration({ servesClients }: { readonly servesClients: boolean }): void {
+export function limitOldGeneration({ mayRelax }: { readonly mayRelax: boolean }): void {
   if (!maySet(/heap.growing.percent/)) return;
   const setPercent = flagSetter("heap-growing-percent");
   let liveBytes = spaceOf("old_space").usedBytes;
   setPercent(oldGrowthPercent(0, liveBytes));
-  if (!servesClients) return;
+  if (!mayRelax) return;
   afterCollection(constants.NODE_PERFORMANCE_GC_MAJOR, () => {
     liveBytes = spaceOf("old_space").usedBytes;
   });

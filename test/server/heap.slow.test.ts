@@ -12,7 +12,7 @@ const program = `
   import { getHeapSpaceStatistics } from "node:v8";
   import { limitOldGeneration, limitYoungGeneration } from "${pathToFileURL(join(root, "dist/server/heap.js"))}";
   const { isLimited, keepEvery, servesClients } = JSON.parse(process.argv[1]);
-  if (isLimited) limitYoungGeneration(), limitOldGeneration({ servesClients });
+  if (isLimited) limitYoungGeneration(), limitOldGeneration({ mayRelax: servesClients });
   const live = [];
   const peak = { new_space: 0, old_space: 0 };
   for (let turn = 0; turn < 120000; turn++) {

@@ -27,6 +27,15 @@ describe("the young generation", () => {
     ]);
   });
 
+  it("stops at 8 MiB semi-spaces under a small memory budget", () => {
+    const policy = new YoungGenerationPolicy(256 * mib);
+
+    expect([3.9, 7.9].map((capacity) => collect(policy, 20, 3, capacity).includes(true))).toEqual([
+      true,
+      false,
+    ]);
+  });
+
   it("does not grow for isolated crowded collections", () => {
     const policy = new YoungGenerationPolicy();
 

@@ -11,7 +11,8 @@ import type { Logger } from "../../base/logger.ts";
 import { sleep } from "../../clients/typescript/transport/index.ts";
 import { loadClusterFile } from "../../server/config/cluster-file.ts";
 import type { ClusterConfig } from "../../server/config/types.ts";
-import { limitOldGeneration, limitYoungGeneration } from "../../server/heap.ts";
+import { hasRoomForGarbage, limitOldGeneration, limitYoungGeneration } from "../../server/heap.ts";
+import { memoryBudgetsOf } from "../../server/memory-budgets.ts";
 import type { ServerFailure } from "../../server/server.ts";
 import { identityFileName } from "../../server/storage/identity.ts";
 import type { Invocation } from "../declare.ts";
@@ -109,7 +110,6 @@ type StopCause =
   | { readonly kind: "failed"; readonly failure: ServerFailure };
 
 export async function server({ options, output }: Invocation<NodeCommandOptions>): Promise<void> {
-  limitYoungGeneration();
   const log = createStderrLog(output.format, options.id);
   const warnings: Pick<Output, "note"> =
     output.format === "text" ? output : { note: (_, text) => log("warn", "warning", { text }) };
@@ -126,6 +126,8 @@ export async function server({ options, output }: Invocation<NodeCommandOptions>
       log("warn", "reload-failed", { text: `configuration not reloaded: ${why}` });
     }
   };
+  const { totalBytes } = memoryBudgetsOf(config.node.memoryBytes);
+  limitYoungGeneration(totalBytes);
   watchForShutdown(options, end, () => void reload());
   const starting = import("../../server/server.ts").then(({ startServer }) =>
     startServer({
@@ -135,7 +137,7 @@ export async function server({ options, output }: Invocation<NodeCommandOptions>
       version: version(),
       log,
       fail: (failure) => end({ kind: "failed", failure }),
-      loaded: () => limitOldGeneration({ servesClients: true }),
+      loaded: () => limitOldGeneration({ mayRelax: hasRoomForGarbage(totalBytes) }),
     }),
   );
   // The node may fail during startup, in which case `starting` may never settle.

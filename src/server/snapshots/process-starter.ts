@@ -9,6 +9,7 @@
 import { type ChildProcess, fork, spawn } from "node:child_process";
 import { existsSync } from "node:fs";
 import { constants } from "node:os";
+import { hasRoomForGarbage } from "../heap.ts";
 
 /** The callbacks for one run of the program. */
 export interface ProcessRun {
@@ -55,7 +56,7 @@ const options = ["--single-threaded-gc", "--no-incremental-marking"];
  * It uses up to three times its nominal size, which a small budget needs for the state.
  */
 function youngGenerationOptionOf(totalBytes: number): string {
-  return `--max-semi-space-size=${totalBytes < 512 << 20 ? 2 : 16}`;
+  return `--max-semi-space-size=${hasRoomForGarbage(totalBytes) ? 16 : 2}`;
 }
 
 /** The number of trailing stderr characters to report when the program fails. */

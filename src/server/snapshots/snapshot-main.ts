@@ -13,7 +13,7 @@ import { watchMemory } from "./memory-watch.ts";
 import { paceUnderQuota } from "./quota-pacer.ts";
 import type { FromMaker, SnapshotTask, ToMaker } from "./snapshot-process.ts";
 
-limitOldGeneration({ servesClients: false });
+limitOldGeneration({ mayRelax: false });
 process.on("disconnect", () => process.exit());
 // Ignore these signals. A terminal or service manager broadcasts them, but only the node should decide when
 // this process exits.
