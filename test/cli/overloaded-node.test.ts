@@ -18,7 +18,7 @@ it("revoke marks its lookups of a lock and a semaphore as urgent", async () => {
     if (isUrgent !== true) return overloaded;
     return url.startsWith("/v1/locks/")
       ? { status: 409, body: { code: "kind-mismatch" } }
-      : { status: 200, body: { holders: [{ claimId: "c1", sessionRef, label: "worker" }] } };
+      : { status: 200, body: { holders: [{ claimId: "c1", sessionRef, label: "worker", fence: 7 }] } };
   });
 
   expect(result).toMatchObject({ code: 0, stdout: expect.stringContaining("revoked jobs") });

@@ -149,13 +149,14 @@ export class Attachments {
 
   /** Removes and returns the waiting claims that have not been polled for `graceMs`. */
   takeUnpolled(monotonicMs: number, graceMs: number): readonly Claim[] {
-    const claims = olderThan(this.#unpolledSince.values(), monotonicMs - graceMs).map(({ claim }) => claim);
+    const latestMs = monotonicMs - graceMs;
+    const claims = olderThan(this.#unpolledSince.values(), latestMs).map(({ claim }) => claim);
     for (const { id } of claims) this.#unpolledSince.delete(id);
     // Of a claim's grace period and its session's, the one that ends last counts.
     const expired = claims.filter(
       ({ session: { id } }) => !this.#sessionPolls.has(id) && !this.#sessionUnpolledSince.has(id),
     );
-    for (const { sessionId } of olderThan(this.#sessionUnpolledSince.values(), monotonicMs - graceMs)) {
+    for (const { sessionId } of olderThan(this.#sessionUnpolledSince.values(), latestMs)) {
       this.#sessionUnpolledSince.delete(sessionId);
       for (const claim of this.#waitingOf(sessionId))
         if (claim.terms.cancelOnDisconnect && !this.#isPolled(claim) && !this.#unpolledSince.has(claim.id))

@@ -199,7 +199,7 @@ export interface HoldfastNode {
   readonly clusterId: string;
   /**
    * True if this node is the leader, the cluster is bootstrapped, and all entries committed in earlier terms
-   * are applied.
+   * are applied, as is a version that was due at that time.
    */
   readonly isServing: boolean;
   /**

@@ -266,7 +266,7 @@ class Driver implements NodeDriver {
   }
 
   get isServing(): boolean {
-    return this.#leaderTerm?.isServing ?? false;
+    return this.#leaderTerm?.hasTakenOver ?? false;
   }
 
   afterTakeover(resume: () => void): void {

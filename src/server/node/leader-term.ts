@@ -120,6 +120,7 @@ export class LeaderTerm {
   /** The total string length of the proposals that are not applied yet. */
   #pendingTextLength = 0;
   #pendingExtraBytes = 0;
+  #hasTakenOver = false;
   #isTimeProposed = false;
   #isBootstrapProposed = false;
   #isVersionProposed = false;
@@ -163,6 +164,11 @@ export class LeaderTerm {
     return this.#isBootstrapped && this.#state.revision >= this.#raft.termStartIndex;
   }
 
+  /** True once it is serving, and the version that was due at that time has been applied. */
+  get hasTakenOver(): boolean {
+    return this.#hasTakenOver;
+  }
+
   /** Ends the term and responds to every pending request. */
   end(view: View): void {
     this.#reads.dropAll(this.#deps.notLeadingNow());
@@ -179,9 +185,10 @@ export class LeaderTerm {
 
   /** A version that is due comes first. Otherwise a new cluster would tell its first callers that it is too old. */
   maybeFinishTakeover(): void {
-    if (this.#afterTakeover.length === 0 || !this.isServing) return;
-    this.#maybeRaiseVersion();
-    if (this.#isVersionProposed && this.#deps.logFullness() !== "exhausted") return;
+    if (!this.isServing) return;
+    if (!this.#hasTakenOver) this.#maybeRaiseVersion();
+    this.#hasTakenOver ||= !this.#isVersionProposed || this.#deps.logFullness() === "exhausted";
+    if (!this.#hasTakenOver || this.#afterTakeover.length === 0) return;
     for (const resume of this.#afterTakeover.splice(0)) resume();
   }
 

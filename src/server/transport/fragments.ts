@@ -1,6 +1,6 @@
 /**
  * Splits large frames, so that urgent frames can go between their fragments, and joins them again. A fragment's body
- * is its frame's type code, a byte that is 1 in the last fragment, and a part of the frame's body. Pure.
+ * is its frame's type code, a byte that is 1 in the last fragment, and a part of the frame's body.
  */
 import { LinkedList } from "../../base/linked-list.ts";
 import { DecodeError } from "../../core/codec/entry.ts";

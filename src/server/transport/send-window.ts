@@ -10,7 +10,7 @@ import { LinkedList } from "../../base/linked-list.ts";
 export const ackEveryBytes = 4 * 1024;
 
 /** This takes 66 ms at 2 Mbit/s. */
-export const windowBytesMin = 16 * 1024;
+const windowBytesMin = 16 * 1024;
 const windowBytesMax = 16 * 1024 * 1024;
 const delayMsMax = 50;
 /** An unused window shrinks, because the link may have become slower since. */

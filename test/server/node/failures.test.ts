@@ -1,5 +1,6 @@
 /** Every request to a node gets a response, even if the node cannot serve it, is deposed or loses its disk. */
 import { describe, expect, it, vi } from "vitest";
+import { newestVersion } from "../../../src/core/locks/machine.ts";
 import { MemoryFolder } from "../../tools/sim/memory-snapshots.ts";
 import { FailingFiles } from "./failing-files.ts";
 import { DriverFixture } from "./harness.ts";
@@ -115,4 +116,17 @@ it("proposals that exceed the size of one write are appended by the next, in ord
   fixture.resumeDisk();
 
   expect([fixture.stored.size - before, replied.join("")]).toEqual([7, "abcdefg"]);
+});
+
+it("a new leader does not serve until the version that is due has been applied", () => {
+  const fixture = new DriverFixture({ knownVersion: newestVersion });
+  const versions = new Set<number>();
+  fixture.beforeEachTurn = () =>
+    fixture.node.isServing && versions.add(fixture.node.staleView().state.version);
+
+  fixture.lead().pass(500);
+  fixture.open("s");
+  fixture.settle();
+
+  expect([...versions]).toEqual([newestVersion]);
 });

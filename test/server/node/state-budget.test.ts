@@ -87,6 +87,7 @@ describe("numbered ended claims beyond the budget", () => {
     for (let n = 1; n <= 90; n++) fixture.release("s", `${state.sessions.get("s")?.ref}_${n}`);
     fixture.settle();
     const claims = Array.from({ length: 12 }, (_, i) => fixture.acquire("s", `c${i}`, 60_000));
+    fixture.settle();
     fixture.pass(1_000);
     expect(claims.map(({ reply }) => reply?.kind)).toEqual(Array(12).fill("applied"));
     return { state, entries: fixture.kinds().filter((kind) => kind === "forget-claims").length };

@@ -16,4 +16,5 @@ while (performance.now() < untilMs) {
 }
 const lost = held.signal.aborted ? String(held.signal.reason) : undefined;
 console.log(JSON.stringify({ locks, slowestMs: Math.round(slowestMs), lost }));
+if (lost === undefined) await held.release();
 await holdfast.close();
