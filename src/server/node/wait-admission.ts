@@ -23,6 +23,9 @@ const waitShareMax = 0.5;
 /** A limit is similar to the waits that failed if it is at most this much longer. */
 const similarFactor = 1.25;
 const similarMs = 100;
+/** A grant after this much of the wait is too late. Go and Java add a twentieth and 50 ms to their own limit. */
+const lateShare = 0.9;
+const marginMs = 50;
 /** A client without a limit sends a wait of at least this, or `waitMsMax`, and then waits again. */
 const unlimitedMs = 600_000;
 
@@ -79,30 +82,38 @@ export class WaitAdmission {
   recordChanges(state: ReadableState, changes: readonly ClaimChange[]): void {
     for (const { claim, state: next, leftMs, noted } of changes) {
       if (claim.waitDeadline === undefined || leftMs !== undefined || noted !== undefined) continue;
+      const isGiveUp = hasGivenUp(state, claim, next);
       for (const { name } of claim.requested) {
-        if (next === "held") this.#recordGrant(state, name, claim);
-        else if (next === "ended" && claim.grant === undefined) this.#recordGiveUp(state, name, claim);
+        if (next === "held") this.#recordGrant(state, name, claim, isGiveUp);
+        if (isGiveUp) this.#recordGiveUp(state, name, claim);
       }
     }
   }
 
-  #recordGrant({ now, resources }: ReadableState, name: string, { enqueuedAt }: Claim): void {
+  #recordGrant(
+    { now, resources }: ReadableState,
+    name: string,
+    { enqueuedAt }: Claim,
+    isLate: boolean,
+  ): void {
     const pace = this.#paces.get(name);
     if (pace === undefined) {
       if ((resources.get(name)?.queue.size ?? 0) < queueMin) return;
       const fresh = { samples: 0, intervalMs: 0, giveUps: 0, longestFailedMs: 0 };
       return void this.#paces.set(name, { ...fresh, grantedAt: now, failedAt: now });
     }
-    pace.samples = Math.min(pace.samples + 1, samplesMax);
     // Only the time at the head of the queue counts, because an idle resource is not a slow one.
-    pace.intervalMs += (now - Math.max(pace.grantedAt, enqueuedAt) - pace.intervalMs) / pace.samples;
+    const intervalMs = now - Math.max(pace.grantedAt, enqueuedAt);
     pace.grantedAt = now;
+    // Waiters that give up pass the resource on without working, which says nothing about its pace.
+    if (isLate && pace.samples >= samplesMin) return;
+    pace.samples = Math.min(pace.samples + 1, samplesMax);
+    pace.intervalMs += (intervalMs - pace.intervalMs) / pace.samples;
   }
 
-  /** A client that enforces its own deadline cancels the claim just before the wait would time out. */
-  #recordGiveUp({ now }: ReadableState, name: string, { end, enqueuedAt }: Claim): void {
+  #recordGiveUp({ now }: ReadableState, name: string, { enqueuedAt }: Claim): void {
     const pace = this.#paces.get(name);
-    if (pace === undefined || (end?.reason !== "wait-timeout" && end?.reason !== "cancelled")) return;
+    if (pace === undefined) return;
     pace.giveUps++;
     pace.longestFailedMs = Math.max(pace.longestFailedMs, now - enqueuedAt);
     pace.failedAt = now;
@@ -114,6 +125,18 @@ export class WaitAdmission {
       else if (now - pace.failedAt > calmMs) pace.giveUps = pace.longestFailedMs = 0;
     }
   }
+}
+
+/**
+ * A client that enforces its own deadline withdraws the claim just before the wait would time out. If such clients give
+ * up in the order of the queue, each withdrawal grants the next claim, so a grant that late counts too.
+ */
+function hasGivenUp({ now }: ReadableState, claim: Claim, next: Claim["state"]): boolean {
+  const { enqueuedAt, waitDeadline = Infinity, end, grant } = claim;
+  if (next === "held") return now - enqueuedAt >= lateShare * (waitDeadline - enqueuedAt) - marginMs;
+  return (
+    next === "ended" && grant === undefined && (end?.reason === "wait-timeout" || end?.reason === "cancelled")
+  );
 }
 
 function isLimitedWait({ settings }: ReadableState, proposal: Proposal): proposal is AcquireCommand {

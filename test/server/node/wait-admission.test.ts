@@ -14,6 +14,8 @@ class Callers {
   readonly counts = { completed: 0, failed: 0, rejected: 0 };
   readonly #calls = new Map<string, { endMs: number; holdMs: number }>();
   readonly #resource: ResourceRequest;
+  /** How much longer the wait is that the leader sees. */
+  marginMs = 0;
   #serial = 0;
 
   constructor(resource = lock) {
@@ -42,7 +44,7 @@ class Callers {
   }
 
   call(waitMs: number, holdMs: number): void {
-    if (this.propose(waitMs).reply?.kind === "queue-too-long") this.counts.rejected++;
+    if (this.propose(waitMs + this.marginMs).reply?.kind === "queue-too-long") this.counts.rejected++;
     else this.#calls.set(`c${this.#serial}`, { endMs: this.fixture.monotonicMs + waitMs, holdMs });
   }
 
@@ -71,10 +73,11 @@ class Callers {
 }
 
 it.each([
-  ["lock", lock, 10],
-  ["semaphore", permit, 30],
-])("a %s keeps its rate at three times its capacity", (_, resource, capacity) => {
-  const callers = new Callers(resource).overload(10_000);
+  ["lock", lock, 10, 0],
+  ["lock whose callers withdraw their claims in order", lock, 10, 200],
+  ["semaphore", permit, 30, 0],
+])("a %s keeps its rate at three times its capacity", (_, resource, capacity, marginMs) => {
+  const callers = Object.assign(new Callers(resource), { marginMs }).overload(10_000);
   const before = { ...callers.counts };
 
   callers.overload(10_000);

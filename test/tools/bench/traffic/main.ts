@@ -35,7 +35,9 @@ process.exit(0);
 
 async function attempt(): Promise<void> {
   const name = traffic === "hot" ? "load/hot" : `load/${serial++}`;
-  const options = deadlineMs > 0 ? { signal: AbortSignal.timeout(deadlineMs) } : {};
+  // The leader cannot see a signal's timeout, and needs the limit of a wait for a popular lock.
+  const limit = () => (traffic === "hot" ? { deadlineMs } : { signal: AbortSignal.timeout(deadlineMs) });
+  const options = deadlineMs > 0 ? limit() : {};
   const client = shared ?? createHoldfast({ ca: distinctCa(ca) });
   try {
     const lock = await client.lock(name, options);
