@@ -79,6 +79,7 @@ These apply to every workload:
   client=NAME       Holdfast's client: ${choices.client.join(", ")}
   address=KIND      the endpoints: ${choices.address.join(", ")}; the last two need haproxy
   token             with tls, Holdfast's clients send an access token that has the role acquire
+  roundTrip=MS      the delay between Holdfast's nodes, added by a relay
   rounds=N, nodes=N, connections=N (node.connections), history=off
 
 ${Object.entries(workloads)

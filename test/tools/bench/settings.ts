@@ -13,7 +13,7 @@ export const choices = {
 
 type Chosen = { readonly [Key in keyof typeof choices]: (typeof choices)[Key][number] };
 
-/** Zero turns `rate`, `watchers`, `permits`, `millicores`, `capacity` and `deadline` off. */
+/** Zero turns `rate`, `watchers`, `permits`, `millicores`, `roundTrip`, `capacity` and `deadline` off. */
 const scalars = {
   build: root,
   clientBuild: "",
@@ -31,6 +31,7 @@ const scalars = {
   rate: 0,
   watchers: 0,
   millicores: 0,
+  roundTrip: 0,
   failovers: 1,
   settle: 15,
   locks: 1_000_000,

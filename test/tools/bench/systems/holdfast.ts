@@ -3,6 +3,7 @@ import { existsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Settings } from "../settings.ts";
 import { type CommandLine, run } from "../testbed/programs.ts";
+import { relayAddressOf, startRelay } from "../testbed/relay.ts";
 import { endpointOf, httpProbe, probeTimeoutMs, scanTimeoutMs } from "./probes.ts";
 import type { Server, ServerStatus, System } from "./system.ts";
 
@@ -32,7 +33,17 @@ function describe({ build }: Settings): string {
 }
 
 function configure(member: Server, members: readonly Server[], settings: Settings): CommandLine {
+  const isRelayed = settings.roundTrip > 0;
+  if (isRelayed) startRelay(member, settings.roundTrip);
   const file = writeClusterFile(member, members, {
+    ...(isRelayed && {
+      members: members.map((each) => ({
+        id: each.id,
+        http: endpointOf(each),
+        peer: relayAddressOf(each).join(":"),
+      })),
+      listen: { peer: `${member.host}:${member.peerPorts[0]}` },
+    }),
     // The addresses of the private network are not loopback addresses, which otherwise require TLS.
     security: { open: true, ...(settings.tls && { tls: "tls", plain: true, anonymous: "admin" }) },
     node: { connections: settings.connections, ...(!settings.history && { historyBytes: 0 }) },
