@@ -44,7 +44,7 @@ export class WaitAdmission {
   /** The claims with a limited wait that are proposed but not applied yet, whose retries must not be rejected. */
   readonly #proposed = new Set<string>();
 
-  /** Returns undefined if the proposal may go on. */
+  /** Returns undefined if the proposal is admitted. */
   check(state: ReadableState, proposal: Proposal): QueueTooLong | undefined {
     if (this.#paces.size === 0 || !isLimitedWait(state, proposal)) return undefined;
     const expectedMsMax = Math.floor(waitShareMax * proposal.waitMs);
@@ -80,8 +80,10 @@ export class WaitAdmission {
   }
 
   recordChanges(state: ReadableState, changes: readonly ClaimChange[]): void {
-    for (const { claim, state: next, leftMs, noted } of changes) {
-      if (claim.waitDeadline === undefined || leftMs !== undefined || noted !== undefined) continue;
+    for (const { claim, state: next } of changes) {
+      // A hold also changes when it shrinks, writes a note or is revoked.
+      if (claim.waitDeadline === undefined || (next === "held" && claim.grant?.revision !== state.revision))
+        continue;
       const isGiveUp = hasGivenUp(state, claim, next);
       for (const { name } of claim.requested) {
         if (next === "held") this.#recordGrant(state, name, claim, isGiveUp);

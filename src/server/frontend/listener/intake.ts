@@ -17,7 +17,7 @@ const slowOpeningMs = 300;
 /** If the event loop was busy for less of that time, the request has waited for a disk or the network. */
 const busyShareMin = 0.5;
 /**
- * The share of time that new clients' handshakes keep, whoever causes the load. A handshake has no access token yet,
+ * The share of time that new clients' handshakes keep, whichever client causes the load. A handshake has no access token yet,
  * and may be that of a holder that renews without a library.
  */
 const handshakeShareMin = 0.1;
