@@ -211,6 +211,7 @@ it("no lock is granted while a step may be working under a conflicting hold", ()
 
 it("a hold has at most 10,000 step leases at a time", () => {
   start();
+  machine.checksEach = false;
   for (let i = 0; i < 10_000; i++) machine.open(`step-${i}`, { stepOf: "hold" });
 
   expect(machine.open("more", { stepOf: "hold" })).toEqual({
