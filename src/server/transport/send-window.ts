@@ -55,14 +55,19 @@ export class SendWindow {
     const bytes = total - this.#acked;
     this.#acked = total;
     while ((this.#writes.oldest?.end ?? total) < total) this.#writes.removeOldest();
-    const roundTripMs = nowMs - (this.#writes.oldest?.atMs ?? nowMs);
-    this.#roundTripMsMin = Math.min(this.#roundTripMsMin, roundTripMs);
-    // A busy peer is late too, but then reads everything at once. Only a slow link still has bytes in flight.
-    const isQueuing = roundTripMs - this.#roundTripMsMin > delayMsMax && this.#inFlight >= ackEveryBytes;
+    this.#roundTripMsMin = Math.min(this.#roundTripMsMin, nowMs - this.#writtenAtMs(total));
+    // A busy process is late too, but then reads all that has arrived. Only a slow link leaves old bytes in flight.
+    const isQueuing = nowMs - this.#writtenAtMs(total + ackEveryBytes) > this.#roundTripMsMin + delayMsMax;
     // The window halves or doubles in one round trip.
     if (isQueuing) this.#resize(this.#bytes - bytes / 2);
     else if (wasUsed) this.#resize(this.#bytes + bytes);
     return true;
+  }
+
+  /** Returns when the total reached this many bytes, or Infinity if it has not. */
+  #writtenAtMs(total: number): number {
+    for (const { end, atMs } of this.#writes) if (end >= total) return atMs;
+    return Infinity;
   }
 
   #resize(bytes: number): void {

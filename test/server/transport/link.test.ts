@@ -5,6 +5,7 @@ import { afterEach, beforeEach, describe, expect, it, vi } from "vitest";
 import { encodeFrame } from "../../../src/core/codec/frame.ts";
 import { type FrameKind, Link } from "../../../src/server/transport/link.ts";
 import { defaultLimits } from "../../../src/server/transport/options.ts";
+import { SendWindow } from "../../../src/server/transport/send-window.ts";
 
 beforeEach(
   () => void vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout", "Date", "performance"], now: 0 }),
@@ -143,6 +144,22 @@ it.each<[string, Network]>([
   await pass(13 * 200);
 
   expect(received).toHaveLength(64);
+});
+
+it.each([
+  ["grows if the rest is younger than a round trip, as at a busy sender", 290, 1],
+  ["shrinks if the rest is late too, as on a slow link", 200, -1],
+])("after a late acknowledgment on a long link, the window %s", (_, restAtMs, change) => {
+  const window = new SendWindow();
+  window.recordWrite(64 * kib, 0);
+  window.recordAck(64 * kib, 100);
+  window.recordWrite(32 * kib, 200);
+  window.recordWrite(32 * kib, restAtMs);
+  const before = window.bytes;
+
+  window.recordAck(96 * kib, 380);
+
+  expect(Math.sign(window.bytes - before)).toBe(change);
 });
 
 it.each<[string, readonly (readonly number[])[]]>([
