@@ -368,7 +368,7 @@ export class LeaderTerm {
     if (this.#queue.size > 0) this.#deps.requestTurn();
     const now = this.#stamp();
     if (!this.isServing) return;
-    this.#waits.tick(now);
+    this.#waits.tick(this.#state, now);
     const { settings } = this.#state;
     assert(settings !== undefined, "a serving leader has settings");
     const { disconnectGraceMs } = settings;

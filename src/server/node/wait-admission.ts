@@ -16,6 +16,9 @@ const samplesMin = 4;
 const samplesMax = 32;
 /** A resource that has not changed hands for this long has no predictable pace. */
 const pauseMsMax = 1_000;
+/** A flood also takes the leader's CPU time from the hand-offs, so a queue this long may pause for longer. */
+const floodQueueMin = 64;
+const floodPauseMsMax = 10_000;
 /** An overload has ended once no waiter has given up or been rejected for this long. */
 const calmMs = 3_000;
 /** The rest of a wait allows for a pace that slows down, and for the response. */
@@ -121,9 +124,10 @@ export class WaitAdmission {
     pace.failedAt = now;
   }
 
-  tick(now: number): void {
+  tick({ resources }: ReadableState, now: number): void {
     for (const [name, pace] of this.#paces) {
-      if (now - pace.grantedAt > pauseMsMax) this.#paces.delete(name);
+      const isFlooded = (resources.get(name)?.queue.size ?? 0) >= floodQueueMin;
+      if (now - pace.grantedAt > (isFlooded ? floodPauseMsMax : pauseMsMax)) this.#paces.delete(name);
       else if (now - pace.failedAt > calmMs) pace.giveUps = pace.longestFailedMs = 0;
     }
   }

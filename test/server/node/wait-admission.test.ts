@@ -86,6 +86,19 @@ it.each([
   expect(callers.counts.failed).toBe(before.failed);
 });
 
+it("a flood is rejected even if it has slowed the hand-offs to less than one per second", () => {
+  const callers = new Callers();
+  const { claims } = callers.fixture.node.staleView().state;
+
+  callers.run(15_000, (tick) => {
+    callers.propose(10_000);
+    const holder = [...claims.busy()].find(({ state }) => state === "held");
+    if (tick % 30 === 0 && holder !== undefined) callers.fixture.release("s", holder.id);
+  });
+
+  expect(callers.propose(10_000).reply?.kind).toBe("queue-too-long");
+});
+
 describe("during such an overload", () => {
   it.each<[string, number, Partial<AcquireCommand>]>([
     ["a try-lock", 0, {}],
