@@ -31,10 +31,6 @@ func now() float64 {
 }
 
 func must(err error) {
-	if errors.Is(err, io.EOF) {
-		client.Close() // Others wait for the lock.
-		os.Exit(0)
-	}
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -52,7 +48,13 @@ func work(lock *holdfast.Lock, name, mode string) {
 		held = looked
 		must(out.Encode(fields{"use": fields{"name": name, "mode": mode, "fence": lock.Fence(), "read": read}}))
 		var answer struct{ Value any }
-		must(in.Decode(&answer))
+		err := in.Decode(&answer)
+		if errors.Is(err, io.EOF) {
+			_ = lock.Unlock() // Others wait for the lock, and Close would leave it held.
+			client.Close()
+			os.Exit(0)
+		}
+		must(err)
 		if read == nil {
 			read = answer.Value
 		} else {
