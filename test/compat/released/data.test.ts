@@ -6,11 +6,17 @@ import { readdirSync, readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { expect, test } from "vitest";
 import { freePorts } from "../../support/ports.ts";
+import { releases } from "../recording.ts";
 import { listedBreaks, upgraded } from "./breaks.ts";
 import { type Used, use } from "./use.ts";
 
-const folders = readdirSync(new URL(".", import.meta.url), { withFileTypes: true });
-const releases = folders.filter((entry) => entry.isDirectory()).map(({ name }) => name);
+test("every release has a folder, and every folder a release", () => {
+  const entries = readdirSync(new URL(".", import.meta.url), { withFileTypes: true });
+
+  const folders = entries.filter((entry) => entry.isDirectory()).map(({ name }) => name);
+
+  expect(folders.toSorted()).toEqual(releases.toSorted());
+});
 
 test.each(releases)(
   "a data directory written by release %s still yields the recorded backup, API responses and CLI output",
