@@ -1,28 +1,52 @@
-/**
- * Runs a cluster of the current build and saves the files that the cluster writes. The cluster goes through
- * membership changes and ends up with one member. A test therefore needs only one process to serve the data.
- */
+/** Runs clusters of a release, and saves the files that they write. */
+import { execFileSync } from "node:child_process";
 import { cpSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { HeldClaimView } from "../../../src/api/types.ts";
 import { ClusterNode, eventually, holdfast, statusOf } from "../../support/cluster.ts";
+import { pause } from "../../support/wait.ts";
+import { responsesOf, type Used } from "./use.ts";
 
-const clientPort = 21_000;
-const peerPort = 21_010;
+/** The contents of `cluster/expected.json`. */
+export interface ExpectedState {
+  /** What the release responded just before it stopped. */
+  readonly responses: Used["answers"];
+  /** The locks whose job has run with `--once monday`. The first releases have no such option. */
+  readonly finishedJobs: readonly string[];
+}
+
+/** The routes that show the replicated state of a recorded cluster. */
+export const statePaths: readonly string[] = [
+  "/v1/locks",
+  "/v1/locks/deploy/web",
+  "/v1/locks/wiki",
+  "/v1/semaphores",
+  "/v1/semaphores/gpu",
+  "/v1/sessions",
+  "/v1/sessions/session-of-reports",
+  "/v1/sessions/session-that-is-closed",
+  "/v1/claims/released",
+  "/v1/claims/cancelled",
+  "/v1/claims/refused",
+  "/v1/cluster/settings",
+];
+
+/** A node also dials the addresses in its log, so these lie below the ports that tests use. */
+const clientPort = 11_000;
+const peerPort = 11_010;
 const dayMs = 86_400_000;
 
 /**
  * Writes to `folder` the files that users keep across upgrades: a data directory, a backup, a claim file and
- * a sequencer.
+ * a sequencer. The cluster runs the current build, goes through membership changes and ends up with one
+ * member. A test therefore needs only one process to serve the data.
  */
 export async function recordData(folder: string): Promise<void> {
   const directory = mkdtempSync(join(tmpdir(), "holdfast-record-"));
-  const [n1, n2, n3] = [1, 2, 3].map((number) => createNode(directory, number)) as [
-    ClusterNode,
-    ClusterNode,
-    ClusterNode,
-  ];
+  const n1 = createNode(directory, 1, [1, 2]);
+  const n2 = createNode(directory, 2, [1, 2]);
+  const n3 = createNode(directory, 3);
   const command = async (...args: readonly string[]): Promise<void> => {
     const { code, stderr } = await holdfast(args, [n1.url]);
     if (code !== 0) throw new Error(`${args.join(" ")} exited with ${code}: ${stderr}`);
@@ -64,9 +88,67 @@ export async function recordData(folder: string): Promise<void> {
   }
 }
 
-function createNode(directory: string, number: number): ClusterNode {
+/**
+ * Writes to `folder` the data directories of three nodes that ran `program` and were all stopped. Each log has
+ * entries after the node's last snapshot. n3 stopped early, and lacks entries that the others have compacted.
+ */
+export async function recordCluster(folder: string, program: string): Promise<void> {
+  const directory = mkdtempSync(join(tmpdir(), "holdfast-record-"));
+  const [n1, n2, n3] = [createNode(directory, 1), createNode(directory, 2), createNode(directory, 3)];
+  const nodes = [n1, n2, n3];
+  const command = (...args: readonly string[]): string =>
+    execFileSync(process.execPath, [program, ...args], {
+      env: { PATH: process.env["PATH"], HOLDFAST_ENDPOINTS: n1.url },
+      encoding: "utf8",
+    });
+  const acquire = (lock: string): string => command("acquire", lock, "--session", deploys);
+  const snapshot = (...some: readonly ClusterNode[]): Promise<unknown> =>
+    Promise.all(some.map((node) => send(node, "POST /v1/cluster:snapshot", {})));
+  try {
+    for (const node of nodes) {
+      command(
+        "init",
+        "--config",
+        join(directory, `${node.id}.yaml`),
+        "--id",
+        node.id,
+        "--data",
+        node.dataPath,
+      );
+      node.start({ program: [program] });
+    }
+    for (const node of nodes) await ready(node);
+    // The leader raises the cluster version once it has heard from every member.
+    await pause(3_000);
+    command("cluster", "settings", "set", "disconnectGraceMs", "24h");
+    await fill(n1);
+    await snapshot(n1, n2, n3);
+    acquire("taken/by-all");
+    await n3.stop();
+    // A node keeps its log back to the second-newest snapshot.
+    for (const lock of ["taken/first", "taken/second", "taken/third"]) {
+      acquire(lock);
+      await snapshot(n1, n2);
+    }
+    acquire("taken/last");
+    const finishedJobs = command("run", "--help").includes("--once") ? ["nightly"] : [];
+    for (const job of finishedJobs)
+      command("run", job, "--once", "monday", "--label", "cron@test", "--", "true");
+    const expected: ExpectedState = { responses: await responsesOf(n1.url, statePaths), finishedJobs };
+    await Promise.all([n1.stop(), n2.stop()]);
+    for (const { id, dataPath } of nodes) cpSync(dataPath, join(folder, id), { recursive: true });
+    // Only the running leader knows whether it has seen a renewal.
+    const json = JSON.stringify(expected, (key, value: unknown) => (key === "renewed" ? undefined : value));
+    writeFileSync(join(folder, "expected.json"), `${json}\n`);
+  } finally {
+    for (const node of nodes) await node.kill();
+    rmSync(directory, { recursive: true, force: true });
+  }
+}
+
+function createNode(directory: string, number: number, numbers: readonly number[] = [1, 2, 3]): ClusterNode {
   const config = join(directory, `n${number}.yaml`);
-  const members = (number === 3 ? [1, 2, 3] : [1, 2]).map(
+  const members = numbers.map(
     (one) => `  - { id: n${one}, peer: 127.0.0.1:${peerPort + one}, http: 127.0.0.1:${clientPort + one} }\n`,
   );
   writeFileSync(config, `clusterName: recorded\nmembers:\n${members.join("")}`);

@@ -2,8 +2,9 @@
  * Writes a release's recording. `surface.json` contains the release's commands, routes and metrics. `types` and
  * `programs` contain its type declarations and documentation examples. Both compile against the current
  * sources unless there is a breaking change. `data` contains the files written by a cluster running the
- * release. `used.json` contains the responses and CLI output produced from those files. `clients`,
- * `java.txt` and `chart` contain the surfaces of the other clients and of the Helm chart.
+ * release. `used.json` contains the responses and CLI output produced from those files. `cluster`
+ * contains a stopped three-node cluster. `clients`, `java.txt` and `chart` contain the surfaces of the other
+ * clients and of the Helm chart.
  */
 import { execFileSync } from "node:child_process";
 import { cpSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
@@ -13,7 +14,8 @@ import { present } from "../../../src/base/assert.ts";
 import { buildJar } from "../../interop/java/java.ts";
 import { surfaceOf } from "../../interop/java/surface.ts";
 import { chartSurface, goSurface, pythonSurface } from "../../interop/surfaces.ts";
-import { recordData } from "./record-data.ts";
+import { program } from "../../support/root.ts";
+import { recordCluster, recordData, statePaths } from "./record-data.ts";
 import { currentSurface } from "./surface.ts";
 import { use } from "./use.ts";
 
@@ -41,8 +43,9 @@ async function record(commit: string): Promise<void> {
   await recordData(data);
   writeFileSync(
     join(folder, "used.json"),
-    formatJson(await use(data, { paths, commands, ports: [21_020, 21_021] })),
+    formatJson(await use(data, { paths, commands, ports: [11_020, 11_021] })),
   );
+  await recordCluster(join(folder, "cluster"), program);
 }
 
 function recordClients(folder: string): void {
@@ -116,22 +119,7 @@ function recordTypes(folder: string): string {
 
 // ---- requests and commands to run on the data -------------------------------------------------------------
 
-const paths = [
-  "/v1/locks",
-  "/v1/locks/deploy/web",
-  "/v1/locks/wiki",
-  "/v1/semaphores",
-  "/v1/semaphores/gpu",
-  "/v1/sessions",
-  "/v1/sessions/session-of-reports",
-  "/v1/sessions/session-that-is-closed",
-  "/v1/claims/released",
-  "/v1/claims/cancelled",
-  "/v1/claims/refused",
-  "/v1/cluster/settings",
-  "/v1/history?prefix=done",
-  "/v1/history?name=deploy/web",
-];
+const paths = [...statePaths, "/v1/history?prefix=done", "/v1/history?name=deploy/web"];
 
 const clientFlags = ["--endpoint", "{url}", "-o", "json"];
 const bootstrapFlags = ["--config", "{place}/cluster.yaml", "--id", "n1", "--data"];

@@ -61,14 +61,20 @@ export async function use(folder: string, { paths, commands, ports }: Uses): Pro
     node.start();
     const isReady = async (): Promise<boolean> => (await statusOf(`${url}/readyz`)) === 200;
     await eventually(isReady, () => `the server is not ready: ${node.stderr}`);
-    const responses: Record<string, unknown> = {};
-    for (const path of paths) responses[path] = withoutVolatileFields(await (await fetch(url + path)).json());
+    const responses = await responsesOf(url, paths);
     const sequencer = readFileSync(join(directory, "sequencer"), "utf8");
     return { answers: responses, ...run(commands, { place: directory, url, sequencer }) };
   } finally {
     await node.kill();
     rmSync(directory, { recursive: true, force: true });
   }
+}
+
+/** Returns the node's responses by path, without human-readable text or time-dependent fields. */
+export async function responsesOf(url: string, paths: readonly string[]): Promise<Used["answers"]> {
+  const responses: Record<string, unknown> = {};
+  for (const path of paths) responses[path] = withoutVolatileFields(await (await fetch(url + path)).json());
+  return responses;
 }
 
 const volatileFields = new Set(
