@@ -129,11 +129,6 @@ function unavailable(error: NoResponse): CliError {
     return failed(failure.code ?? "unavailable", remedy);
   }
   if (kind === "untrusted") return failed("untrusted");
-  if (failure.via !== undefined) {
-    const remedy =
-      "Clients are redirected to the leader's `http` address from its cluster file. Set that to an address that clients can reach.";
-    return failed("unreachable", remedy);
-  }
   if (kind === "refused" && !areLocalEndpoints(error.tried))
     return failed(
       "unreachable",

@@ -66,9 +66,3 @@ it.each([
     expect(response.body).toMatchObject(released);
   },
 );
-
-it("the CLI recognizes an unknown-field error from a node running version 0.2.0", () => {
-  const body = { code: "invalid", errors: [{ path: "/future", message: "is not a field of this request" }] };
-
-  expect(apiFailure({ status: 422, text: JSON.stringify(body), body }).message).toMatch(/does not support/);
-});

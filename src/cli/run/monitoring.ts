@@ -111,7 +111,7 @@ export class Monitoring {
     const { plan, report } = this.#parts;
     if (start.kind === "rejected") throw notStarted(apiFailure(start.response));
     if (start.kind === "unsupported") {
-      const detail = `the cluster runs a release before ${start.release}: upgrade every member`;
+      const detail = "the cluster runs a release before 0.9.0: upgrade every member";
       throw new CliError({ exitCode: exitCodes.unavailable, code: "config-conflict", detail });
     }
     const { due, jobKey, reason = "done", note = "", warnings } = start;

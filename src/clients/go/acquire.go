@@ -183,7 +183,7 @@ func (a *acquisition) attempt(ctx context.Context, s *session, p *place) (*Lock,
 	defer stop()
 	body := maps.Clone(a.fields)
 	body["claimId"], body["waitMs"], body["pollMs"] = l.claim, a.claimWait(ctx).Milliseconds(), 0
-	r := request{method: "POST", path: "/v1/claims", session: s.id, body: body, newFields: a.standbyFields(), place: p}
+	r := request{method: "POST", path: "/v1/claims", session: s.id, body: body, place: p}
 	if a.client.isNamed() {
 		a.addNamedFields(body)
 	} else {
@@ -192,6 +192,12 @@ func (a *acquisition) attempt(ctx context.Context, s *session, p *place) (*Lock,
 	}
 	if l.outer != nil && body["beside"] == nil {
 		body["beside"] = l.outer.claim
+	}
+	if a.isStandby {
+		body["standby"] = true
+		if a.schedule != nil {
+			body["schedule"] = a.schedule
+		}
 	}
 	s.addAcks(body)
 	sent := a.client.clock.now()

@@ -14,12 +14,13 @@ const errorBytesMax = 2048
 // stepRenewal is how often a monitored step renews its lease. The cluster tells a parallel step from a retry by this sign of life.
 const stepRenewal = time.Second
 
-// unsupportedRetry is how long a job's start is retried at a cluster that is too old. A new one raises its version moments after it starts.
-const unsupportedRetry = 5 * time.Second
+// versionRetry is how long a run-once job's start is retried while the cluster's version is too low. A new cluster raises it only once its
+// leader has connected to every member.
+const versionRetry = 5 * time.Second
 
 // attempt ties the report on some work to its start.
 type attempt struct {
-	id          string // Empty if nothing was announced, or the cluster is older than 0.6.0.
+	id          string // Empty if nothing was announced.
 	isConfirmed bool
 	isMonitored bool
 	isUnstarted bool     // The cluster has not said whether the job is due, so no work has run.
@@ -30,9 +31,6 @@ type attempt struct {
 func (a *attempt) start(ctx context.Context, l *Lock, once map[string]any) (started response, err error) {
 	c := l.session.client
 	a.isMonitored = l.spec.overdueAfter != nil || once["schedule"] != nil
-	if once == nil && !c.nodes.hasNewNode.Load() {
-		return started, errors.New("the cluster is older than 0.5.0")
-	}
 	timeout := startJobTimeout(c.nodes.timeout)
 	a.id = newID()
 	body := map[string]any{"attemptId": a.id, "step": c.isNamed(), "lock": l.firstLock()}
@@ -46,12 +44,12 @@ func (a *attempt) start(ctx context.Context, l *Lock, once map[string]any) (star
 		}
 	}
 	if once == nil {
-		started, err = a.startMonitored(ctx, l, timeout, body)
+		started, err = startMonitored(ctx, l, timeout, body)
 	} else {
 		maps.Copy(body, once)
 		started, err = startOnce(ctx, l, timeout, body)
 	}
-	a.isConfirmed, a.isUnstarted = err == nil && a.id != "", err != nil && once != nil
+	a.isConfirmed, a.isUnstarted = err == nil, err != nil && once != nil
 	if err := l.Err(); err != nil {
 		return started, err
 	}
@@ -67,31 +65,18 @@ func startOnce(ctx context.Context, l *Lock, timeout time.Duration, body map[str
 		started, err := l.postWithin(ctx, timeout, ":start-attempt", body)
 		if err != nil && ctx.Err() != nil && !errors.Is(err, ctx.Err()) {
 			return started, fmt.Errorf("%w (%w)", err, ctx.Err())
-		} else if !isUnsupported(started) && !started.hasUnknownField() {
+		} else if started.Reason != "version" || time.Since(begun) >= versionRetry {
 			return started, err
-		} else if time.Since(begun) >= unsupportedRetry {
-			const detail = "This job requires nodes of 0.9.0 or later. Upgrade every member."
-			return started, &Error{Code: "config-conflict", Reason: "version", Detail: detail}
 		} else if !sleep(ctx, retryPause) {
 			return started, contextError(ctx)
 		}
 	}
 }
 
-func (a *attempt) startMonitored(ctx context.Context, l *Lock, timeout time.Duration, body map[string]any) (response, error) {
+func startMonitored(ctx context.Context, l *Lock, timeout time.Duration, body map[string]any) (response, error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout) // Also counts the time behind other requests.
 	defer cancel()
-	started, err := l.postWithin(ctx, timeout, ":start-attempt", body)
-	if !isUnsupported(started) {
-		return started, err
-	}
-	a.id = ""
-	defer a.closeLease()
-	return l.postWithin(ctx, timeout, ":start-job", map[string]any{"overdueAfterMs": body["overdueAfterMs"], "step": body["step"]})
-}
-
-func isUnsupported(r response) bool {
-	return r.Reason == "version" || r.Code == "not-found" && r.Missing == ""
+	return l.postWithin(ctx, timeout, ":start-attempt", body)
 }
 
 // openStepLease returns nil if it fails. It has its own deadline, so that the attempt can still start without a lease.
@@ -134,7 +119,7 @@ func (a *attempt) end(l *Lock, outcome, cause, key string, err error) {
 		if ended := l.Err(); a.id != "" && ended != nil && !errors.Is(ended, ErrLost) {
 			_, _ = l.session.request(context.Background(), l.releaseRequest(c.nodes.timeout))
 		}
-	} else if via == byRequest && c.nodes.hasNewNode.Load() {
+	} else if via == byRequest {
 		a.report(l, fields)
 	}
 }

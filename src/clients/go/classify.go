@@ -26,7 +26,7 @@ func classify(r response, clusterID string, hasPrefix bool) (v verdict, needsTok
 		return redirected, false
 	case r.node == "":
 		return notNode, needsToken
-	case r.Code == "wrong-cluster" || clusterID != "" && r.reportedCluster() != "" && r.reportedCluster() != clusterID:
+	case r.Code == "wrong-cluster" || clusterID != "" && r.cluster != "" && r.cluster != clusterID:
 		return otherCluster, false
 	case hasPrefix && (r.status == http.StatusNotFound && r.Missing == "" || r.status == http.StatusMethodNotAllowed):
 		return noRoute, false

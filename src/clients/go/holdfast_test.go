@@ -543,7 +543,8 @@ func TestAloneMistakes(t *testing.T) {
 	for i := range two {
 		id := fmt.Sprint(i)
 		cluster := httptest.NewServer(asNode(func(w http.ResponseWriter, _ *http.Request) {
-			fmt.Fprintf(w, `{"clusterId":"%s"}`, id)
+			w.Header().Set("Holdfast-Cluster", id)
+			fmt.Fprint(w, "{}")
 		}))
 		defer cluster.Close()
 		two[i] = cluster.URL

@@ -19,8 +19,7 @@ type nodes struct {
 	lastFailure atomic.Pointer[error] // Of any attempt, for a call that gives up while the session is opening.
 
 	transport
-	given      []string    // The configured endpoints.
-	hasNewNode atomic.Bool // A node has sent Holdfast-Cluster, and so is not older than 0.5.0.
+	given      []string // The configured endpoints.
 	timeout    time.Duration
 	hasTimeout bool // The caller set Options.Timeout, perhaps because the nodes start together with the application.
 	places     places

@@ -162,13 +162,3 @@ func newClaimSpec(resources []Resource, options []LockOption) (*claimSpec, error
 	latest, _ := spec.fields["latest"].(string)
 	return spec, errors.Join(spec.checkOverdueAfter(), checkUTF8("name", spec.name), checkUTF8("key", latest), checkMetadata(spec.metadata))
 }
-
-// standbyFields returns the part of the request body that older nodes reject.
-func (spec *claimSpec) standbyFields() map[string]any {
-	if !spec.isStandby {
-		return nil
-	} else if spec.schedule == nil {
-		return map[string]any{"standby": true}
-	}
-	return map[string]any{"standby": true, "schedule": spec.schedule}
-}

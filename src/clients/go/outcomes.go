@@ -103,7 +103,7 @@ func (l *Lock) releaseRequest(timeout time.Duration) request {
 		r.operation, r.claim = "release", l.claim
 	}
 	if outcome := l.outcome.Load(); outcome != nil {
-		r.newFields = *outcome
+		r.body = *outcome
 	}
 	return r
 }

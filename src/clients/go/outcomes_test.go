@@ -4,43 +4,15 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"log"
 	"net"
 	"net/http"
-	"regexp"
 	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
 )
-
-func TestJobsRunThroughANewFollowerOfAnOldLeader(t *testing.T) {
-	t.Parallel()
-	var rejections atomic.Int32
-	server := between(t, func(w http.ResponseWriter, r *http.Request, leader http.Handler) {
-		body, _ := io.ReadAll(r.Body)
-		r.Body = io.NopCloser(bytes.NewReader(body))
-		status, problem := 422, `{"code":"invalid","errors":[{"unknown":true}]}`
-		if strings.Contains(r.URL.Path, ":start-") {
-			status, problem = 404, `{"code":"not-found"}`
-		} else if !regexp.MustCompile(`"(outcome|standby)"`).Match(body) {
-			leader.ServeHTTP(w, r)
-			return
-		}
-		rejections.Add(1)
-		w.Header().Set("Holdfast-Node", "n1")
-		w.WriteHeader(status)
-		fmt.Fprint(w, problem)
-	})
-	client := newClient(t, Options{Endpoints: []string{server.URL}})
-	name, work := "old-leader", func(context.Context, *Lock) error { return nil }
-	check(t, client.WithLock(background, name, work, OverdueAfter(time.Hour)), client.Elect(background, name, "", work))
-	if state := look(t, name).State; state != "free" || rejections.Load() != 4 {
-		t.Error(state, rejections.Load())
-	}
-}
 
 func TestAStepStartsAfterItsLeaseTimesOut(t *testing.T) {
 	t.Parallel()

@@ -140,7 +140,6 @@ func TestAloneStartsNoCanceledJob(t *testing.T) {
 	for _, isOnce := range []bool{false, true} {
 		ctx, cancel := context.WithCancel(background)
 		client := scriptedClient(t, script{
-			"/claims":        func(client *Client, _ object) object { client.nodes.hasNewNode.Store(true); return nil },
 			":start-attempt": func(*Client, object) object { cancel(); return object{"due": true} },
 		})
 		var err error

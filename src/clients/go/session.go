@@ -132,7 +132,7 @@ func (s *session) recordFinal(claim claimView) {
 	}
 }
 
-// addAcks adds no field for a cluster that has never sent an ack, because nodes before 0.5.0 would reject it.
+// addAcks moves pending acks into an acquire's body, which lets the cluster forget those claims.
 func (s *session) addAcks(body map[string]any) {
 	const acksMax = 64
 	s.mutex.Lock()

@@ -172,7 +172,7 @@ func (n *nodes) record(t *try, hasPrefix bool, result response, err error) (resp
 		if a.isTrusted = slices.Contains(n.given, a.url); a.isTrusted {
 			n.maybeSurvey()
 		}
-		return response{verdict: otherCluster, cluster: result.reportedCluster()}, a.failure
+		return response{verdict: otherCluster, cluster: result.cluster}, a.failure
 	}
 	a.hasWorkingPrefix = a.hasWorkingPrefix || hasPrefix && result.node != ""
 	n.recordResponse(t, result)
@@ -198,9 +198,6 @@ func (n *nodes) recordResponse(t *try, result response) {
 	a.isTrusted, a.node, a.failure = true, result.node, nil
 	if n.cluster.id == "" {
 		n.cluster.id = result.cluster
-	}
-	if result.cluster != "" {
-		n.hasNewNode.Store(true)
 	}
 	if result.verdict != retryable && n.respondedAt.IsZero() {
 		n.respondedAt = time.Now()

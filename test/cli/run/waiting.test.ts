@@ -174,27 +174,16 @@ describe("a run does not start its command", () => {
   });
 
   it("while the leader is too old for its options", async () => {
-    const unknownVerb = { status: 404, body: { code: "not-found", verbs: ["shrink"] } };
-    const errors = [{ path: "/latestNumber", message: "is not a field of this request" }];
-    const runs = [
-      await runToEnd(world, "run a --once monday", {
-        faults: ({ kind }) => (/note|start-attempt/.test(kind) ? unknownVerb : undefined),
-      }),
-      await runToEnd(world, "run a --latest web --newer 7", {
-        faults: failing("acquire", { status: 422, body: { code: "invalid", errors } }),
-      }),
-    ];
+    const errors = [{ path: "/latestNumber", message: "is not a field of this request", unknown: true }];
+    const faults = failing("acquire", { status: 422, body: { code: "invalid", errors } });
+
+    const run = await runToEnd(world, "run a --latest web --newer 7", { faults });
 
     expect(world.spans).toEqual([]);
-    for (const run of runs)
-      expect(run.events.at(-1)).toMatchObject({ code: "config-conflict", exitCode: 69 });
-    expect(runs.map((run) => run.event("failed")?.["detail"])).toMatchInlineSnapshot(`
-      [
-        "Nothing was changed: the leader runs an older release of Holdfast, which does not support notes.
-      Upgrade every member to the new release. \`holdfast_build_info\` in /metrics shows a node's release, and \`holdfast cluster status\` shows which members are reachable.",
-        "Nothing was changed: the leader runs an older release of Holdfast, which does not support \`latestNumber\`.
-      Upgrade every member to the new release. \`holdfast_build_info\` in /metrics shows a node's release, and \`holdfast cluster status\` shows which members are reachable.",
-      ]
+    expect(run.events.at(-1)).toMatchObject({ code: "config-conflict", exitCode: 69 });
+    expect(run.event("failed")?.["detail"]).toMatchInlineSnapshot(`
+      "Nothing was changed: the leader runs an older release of Holdfast, which does not support \`latestNumber\`.
+      Upgrade every member to the new release. \`holdfast_build_info\` in /metrics shows a node's release, and \`holdfast cluster status\` shows which members are reachable."
     `);
   });
 });

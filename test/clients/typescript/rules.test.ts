@@ -314,7 +314,7 @@ const rules: Readonly<Record<string, (given: never) => object>> = {
       sent.push(each);
       return { status: 200, body: {}, text: "{}" };
     };
-    const claims = createClaims({ requests: { request, clusterId: "ours" }, host: machineHost, timeoutMs });
+    const claims = createClaims({ requests: { request }, host: machineHost, timeoutMs });
     await startSenderOf(claims)({ method: "POST", path: `/v1/claims/${claimId}:start-attempt` });
     await claims.report({ sessionId: "s", claimId }, { outcome: "failed" });
     return { startJobMs: sent[0]?.timeoutMs, reportMs: sent[1]?.timeoutMs };

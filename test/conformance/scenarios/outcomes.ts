@@ -198,10 +198,8 @@ export const outcomes: readonly Scenario[] = [
     needs: ["once", "callbacks"],
     prepare: untilJobsAreSupported,
     async run(scene) {
-      const rejections = [
-        problem(409, "config-conflict", { reason: "version" }),
-        problem(422, "invalid", { errors: [{ path: "/once", unknown: true }] }),
-      ];
+      const tooLow = problem(409, "config-conflict", { reason: "version" });
+      const rejections = [tooLow, problem(422, "invalid", { errors: [{ path: "/once", unknown: true }] })];
 
       await Promise.all(
         rejections.map(async (rejection) => {
@@ -211,10 +209,26 @@ export const outcomes: readonly Scenario[] = [
           expect((await client.send("once", job).reply)["message"]).toContain("0.9.0");
 
           let starts = 0;
-          gateway.interceptStart = () => (starts++ === 0 ? rejection : undefined);
+          gateway.interceptStart = () => (starts++ === 0 ? tooLow : undefined);
           expect((await client.call("once", job))["ran"]).toBe(true);
         }),
       );
+    },
+  },
+  {
+    title: "names the upgrade if a node does not know a scheduled call's fields",
+    needs: ["once", "callbacks"],
+    prepare: untilJobsAreSupported,
+    async run(scene) {
+      const unknown = (path: string) => problem(422, "invalid", { errors: [{ path, unknown: true }] });
+      const { client, gateway } = await Gateway.start(scene);
+      gateway.intercept = (each) => (gateway.operations.length === 1 ? unknown("/schedule") : each.forward());
+      gateway.interceptStart = () => unknown("/once");
+
+      const call = client.send("work", { name: scene.name("job"), via: "once", schedule: "* * * * *" });
+
+      expect((await call.reply)["message"]).toContain("0.9.0");
+      expect(client.eventsOf(call)).toEqual([]);
     },
   },
   {

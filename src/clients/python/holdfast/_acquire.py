@@ -37,7 +37,6 @@ from ._transport import Abandoned
 _WAIT_SECONDS_MAX = 86_400.0  # The API's limit for one claim. A cluster's settings may be lower.
 _BUSY_SECONDS = 0.5
 _ELAPSED_SECONDS = 0.1
-_UNSUPPORTED_SECONDS = 5.0
 _GIVE_UP_SECONDS = 2.0
 _GRACE_SECONDS = 0.1  # For the cluster's own response to the end of the wait.
 # The claim of a nested `holdfast run`, which covers only the processes inside that command.
@@ -253,11 +252,12 @@ class Acquisition:
         return sent, status, body
 
     def _send(self, session: Session, fields: Json, submission: Submission) -> tuple[int, Json]:
-        standby = without_none({"standby": True, "schedule": self._target.schedule})
-        newer, response = standby if self._target.is_standby else None, None
+        if self._target.is_standby:
+            fields = {**fields, **without_none({"standby": True, "schedule": self._target.schedule})}
+        response = None
         try:
-            response = session.nodes.request_with(
-                newer, "POST", self._target.path, fields, session=session.id, submission=submission
+            response = session.nodes.request(
+                "POST", self._target.path, fields, session=session.id, submission=submission
             )
             return response
         finally:
@@ -374,8 +374,6 @@ class Acquisition:
                 raise NotAcquired("locked", f"{name} was not acquired: a nested `holdfast run` has it", body)
         elif self._has_left_queue_early(body):
             return 0
-        elif body.get("reason") == "version" and time.monotonic() - self._started < _UNSUPPORTED_SECONDS:
-            return 0.2  # A new cluster rejects newer fields until all members have confirmed their version.
         raise rejection_error(body, name)
 
     def _has_left_queue_early(self, body: Json) -> bool:

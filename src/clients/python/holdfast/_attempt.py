@@ -34,7 +34,7 @@ class Attempt:
         self.call_outcome: str | None = None
         self.cancellation = Cancellation()
         self._runtime, self._target = runtime, target
-        self._id: str | None = str(uuid.uuid4())  # None if the cluster is older than 0.6.0.
+        self._id = str(uuid.uuid4())
         self._is_monitored = target.overdue_after_ms is not None or target.schedule is not None
         self._is_confirmed = self._is_abandoned = False
         self._error_fields: Json = {}
@@ -44,17 +44,10 @@ class Attempt:
         """If the cluster does not confirm the start, the block runs unmonitored, with a warning."""
         self._session, self._claim = session, claim
         try:
-            status, view = self._start({})
-            if is_unsupported(status, view):
-                self._id = None
-                self._close_lease()
-                body = {"overdueAfterMs": self._target.overdue_after_ms, "step": not claim.is_own}
-                status, view = self._post("start-job", body)
-            expect_success((status, view))
+            expect_success(self._start({}))
         except HoldfastError as error:
             if claim.loss is None:
-                reason = "it requires nodes of 0.5.0 or later" if error.code == "not-found" else error
-                logger.warning("The job %s runs without monitoring: %s", self._target.name, reason)
+                logger.warning("The job %s runs without monitoring: %s", self._target.name, error)
 
     def _start(self, fields: Json) -> tuple[int, Json]:
         """May be repeated."""
@@ -65,14 +58,14 @@ class Attempt:
                 self.abandon()
         body = {**fields, "attemptId": self._id, "step": is_step, "lock": self._target.name}
         body.update(overdueAfterMs=self._target.overdue_after_ms, leaseRef=self._lease and self._lease.ref)
-        status, view = self._post("start-attempt", without_none(body))
+        status, view = self._post_start(without_none(body))
         self._is_confirmed = status == 200
         for warning in view.get("warnings", ()):
             warn_visibly(warning["message"])
         return status, view
 
-    def _post(self, verb: str, body: Json) -> tuple[int, Json]:
-        session, path = self._session, f"/v1/claims/{self._claim.id}:{verb}"
+    def _post_start(self, body: Json) -> tuple[int, Json]:
+        session, path = self._session, f"/v1/claims/{self._claim.id}:start-attempt"
         timeout = start_job_seconds(session.nodes.timeout)
         status, view = session.nodes.request("POST", path, body, session.id, timeout=timeout)
         if status == 410 or view.get("code") == "claim-lost":
@@ -97,7 +90,7 @@ class Attempt:
     def report(self, outcome: Json) -> None:
         """A monitored step that stays unreported is lost, so it retries while the hold is valid."""
         session, claim = self._session, self._claim
-        body = outcome if self._id is None else {**outcome, "attemptId": self._id}
+        body = {**outcome, "attemptId": self._id}
         try:
             while not session.report(claim.id, body) and self._is_monitored and not session.loss_of(claim):
                 time.sleep(_RETRY_SECONDS)
@@ -110,7 +103,7 @@ class Attempt:
         """A second release carries the outcome."""
         if not self._claim.is_own:
             self.report(outcome)
-        elif self._id is not None and self._session.give_up(self._claim, outcome):
+        elif self._session.give_up(self._claim, outcome):
             self._session.release(self._claim.id)
 
     def _close_lease(self) -> None:
@@ -122,8 +115,3 @@ class Attempt:
         self._is_abandoned = True
         if self._lease is not None:
             self._lease.is_orphaned = True
-
-
-def is_unsupported(status: int, problem: Json) -> bool:
-    """Returns true if the cluster is too old for a start."""
-    return problem.get("reason") == "version" or (status == 404 and "missing" not in problem)

@@ -235,14 +235,11 @@ class Call:
 
     def _follow(self, origin: str, redirect: Reply) -> tuple[Address | None, str]:
         """Returns the target, or why the next try cannot go there."""
-        url, is_keepalive = origin_of(redirect.headers.get("location", "")), self._request.is_keepalive
+        url = origin_of(redirect.headers.get("location", ""))
         if not url:
             return None, f"{origin} redirects to an invalid location"
         if origin.startswith("https:") and not url.startswith("https:"):
-            reason = f"{origin} redirects to {url}, which does not use TLS"
-            if not redirect.cluster_id and not is_keepalive:  # Nodes before 0.5.0 do not proxy every route.
-                raise HoldfastError("insecure", reason)
-            return None, reason
+            return None, f"{origin} redirects to {url}, which does not use TLS"
         target, self._redirects = self._routing.transport.table.at(url), self._redirects + 1
         if not target.is_trusted:
             self._routing.discovery.connect(True, lambda each: each is target)

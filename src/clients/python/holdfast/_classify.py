@@ -70,8 +70,7 @@ def classify(response: Response, cluster_id: str, has_prefix: bool) -> Reply:
         return Reply(Verdict.NOT_NODE, status, {}, {}, "", needs_token)
     parsed = _parse(response.body)
     body = parsed or {}
-    # Nodes before 0.5.0 report their cluster only in the body of /v1/cluster.
-    reported = headers.get("holdfast-cluster") or body.get("clusterId", "")
+    reported = headers.get("holdfast-cluster", "")
     if body.get("code") == "wrong-cluster" or (cluster_id and reported and reported != cluster_id):
         return Reply(Verdict.OTHER_CLUSTER, status, {}, {}, reported, False)
     if has_prefix and (status == 405 or (status == 404 and "missing" not in body)):

@@ -65,6 +65,9 @@ def rejection_error(problem: Json, name: str | None = None) -> HoldfastError:
     if problem.get("ended", {}).get("lostHolds"):
         text = "this named holder lost its locks, and others may have worked meanwhile"
         return LockLost("lock-lost", f"{text}: call release_all() to acknowledge the loss", problem)
+    if problem.get("reason") == "version" or any(each.get("unknown") for each in problem.get("errors", ())):
+        text = "This call requires nodes of 0.9.0 or later. Upgrade every member."
+        return HoldfastError("config-conflict", text, {**problem, "reason": "version"})
     if name is not None and problem.get("reason") == "queue-too-long":
         return NotAcquired("wait-timeout", f"{name} was not acquired: {problem.get('detail')}", problem)
     if name is None or code not in ("locked", "wait-timeout", "superseded", "deadlock"):
@@ -76,11 +79,6 @@ def rejection_error(problem: Json, name: str | None = None) -> HoldfastError:
         blocker = problem["blockedBy"][0]
         text += f": {_printable(blocker.get('label') or blocker['sessionRef'])} has it"
     return NotAcquired(code, text, problem)
-
-
-def has_unknown_field(problem: Json) -> bool:
-    """Returns true if a node has rejected a field that is newer than its release."""
-    return any(each.get("unknown") for each in problem.get("errors", ()))
 
 
 def expect_success(response: tuple[int, Json]) -> Json:

@@ -94,7 +94,7 @@ class FailoverWatch:
         with contextlib.suppress(Exception):  # The polled node may be down too. The next poll avoids it.
             poll = Try(other, Request("GET", path, {}, held=_POLL_SECONDS, is_discovery=True), 0, table)
             view = self._discovery.send(poll, _POLL_SECONDS + OVERDUE_SECONDS_MAX).body
-            if view.get("code") == "invalid" or view.get("reason") == "watchers":  # Too old, or too busy.
+            if view.get("reason") == "watchers":  # The node has too many polls.
                 self._poll_at += _REJECTED_SECONDS
             elif "leader" in view:
                 _handle_view(address, view)

@@ -27,7 +27,6 @@ class Cluster:
     def __init__(self, cluster_id: str) -> None:
         self.id = cluster_id  # Empty until a node reports it.
         self.listeners: dict[Callable[[], None], None] = {}  # Called when the client adopts another cluster.
-        self.is_reported = False  # Whether a node has sent the ID as a header, as nodes do since 0.5.0.
         self.is_confirmed = False  # Whether a majority of the configured endpoints belong to it.
         self.replaced = threading.Lock()  # An atomic flag. It is never waited for.
 

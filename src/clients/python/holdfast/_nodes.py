@@ -17,7 +17,7 @@ from ._concurrency import submitted_at
 from ._credentials import Credentials
 from ._discovery import DISCOVERY, Discovery
 from ._endpoints import Endpoints, list_endpoints, origin_of
-from ._errors import HoldfastError, Json, Unavailable, has_unknown_field
+from ._errors import HoldfastError, Json, Unavailable
 from ._failover import FailoverWatch
 from ._fork import PerProcess
 from ._http import Request
@@ -173,16 +173,6 @@ class SessionNodes:
     def request(self, method: str, path: str, *args: Any, **options: Any) -> tuple[int, Json]:
         options["cluster"] = self.cluster
         return self._nodes.request(method, path, *args, **options)
-
-    def request_with(
-        self, newer: Json | None, method: str, path: str, body: Json | None, **options: Any
-    ) -> tuple[int, Json]:
-        """Adds fields that nodes before 0.5.0 reject. A newer follower may proxy to an older leader."""
-        if newer and self.cluster.is_reported:
-            response = self.request(method, path, {**(body or {}), **newer}, **options)
-            if not has_unknown_field(response[1]):
-                return response
-        return self.request(method, path, body, **options)
 
 
 _encoder = json.JSONEncoder(ensure_ascii=False, separators=(",", ":"))

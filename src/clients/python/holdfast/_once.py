@@ -15,9 +15,9 @@ import time
 from typing import Generic, TypeVar
 
 from ._arguments import Duration, Target, check_type, milliseconds, resource_name, without_none
-from ._attempt import Attempt, is_unsupported
+from ._attempt import Attempt
 from ._concurrency import submitted_at
-from ._errors import HoldfastError, Json, NotRecorded, expect_success, has_unknown_field, rejection_error
+from ._errors import HoldfastError, Json, NotRecorded, expect_success, rejection_error
 from ._events import outcome_without_grant
 from ._hold import Hold
 from ._loss import RELEASED, Loss
@@ -27,7 +27,7 @@ T = TypeVar("T")
 
 _NUMBER_MAX = 2**53 - 1
 _RETRY_SECONDS = 0.2
-_UNSUPPORTED_SECONDS = 5.0  # A new cluster raises its version moments after it has started.
+_VERSION_SECONDS = 5.0  # A new cluster raises its version once its leader has connected to every member.
 
 
 @dataclasses.dataclass(frozen=True)
@@ -115,18 +115,15 @@ class Job(Attempt):
         return not self._is_skipped
 
     def _start_when_supported(self) -> Json:
-        until = time.monotonic() + _UNSUPPORTED_SECONDS
+        until = time.monotonic() + _VERSION_SECONDS
         while True:
             self.hold.check()  # A cancelled task may have left the block already.
             status, view = self._start(self._fields)
             self.hold.check()
             if status == 200:
                 return view
-            if not (is_unsupported(status, view) or has_unknown_field(view)):
+            if view.get("reason") != "version" or time.monotonic() >= until:
                 raise rejection_error(view, self.hold.name)
-            if time.monotonic() >= until:
-                text = "This job requires nodes of 0.9.0 or later. Upgrade every member."
-                raise rejection_error({"code": "config-conflict", "reason": "version", "detail": text})
             self.hold.lost.wait(_RETRY_SECONDS)
 
     def check_completed(self) -> None:

@@ -138,7 +138,7 @@ class Session:
             self._acks.append(body["ack"])
 
     def take_acks(self) -> Json:
-        """A cluster that has never sent an `ack` gets no field, which nodes before 0.5.0 would reject."""
+        """Returns the pending acks as an acquire's field, which lets the cluster forget those claims."""
         acks: list[int] = []
         with contextlib.suppress(IndexError):  # Another thread has taken the last one.
             while self._acks and len(acks) < _ACKS_MAX:
@@ -206,14 +206,8 @@ class Session:
         """Returns the response, or None if no node confirmed the claim's end."""
         try:
             self._run_hook(claim_id)
-            response = self.nodes.request_with(
-                self._unreleased.get(claim_id),
-                "DELETE",
-                f"/v1/claims/{claim_id}",
-                None,
-                session=self.id,
-                timeout=timeout,
-            )
+            path, outcome = f"/v1/claims/{claim_id}", self._unreleased.get(claim_id)
+            response = self.nodes.request("DELETE", path, outcome or None, self.id, timeout=timeout)
         except HoldfastError:
             self._start_retrying()
             return None
@@ -239,7 +233,7 @@ class Session:
 
     def report(self, claim_id: str, outcome: Json) -> bool:
         """Reports on a hold that is not released. Returns false if a retry could help."""
-        if not self.nodes.cluster.is_reported or os.getpid() != self._pid:
+        if os.getpid() != self._pid:
             return True
         try:
             path = f"/v1/claims/{claim_id}:report"

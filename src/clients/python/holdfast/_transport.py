@@ -59,8 +59,7 @@ class Transport:
         try:
             self._await_turn(attempt, self.table.turn_seconds(timeout), tick)
             reply = self._send_to_node(attempt, cluster, tick)
-            if "holdfast-cluster" in reply.headers:
-                cluster.id, cluster.is_reported = cluster.id or reply.headers["holdfast-cluster"], True
+            cluster.id = cluster.id or reply.cluster_id
             self._record_response(attempt, reply)
             return reply
         except (OSError, ValueError) as error:

@@ -1,13 +1,12 @@
 /**
  * One attempt under a hold, for the library and the CLI: its start, its lease, and the fields that tie its report
- * to that start. On a cluster before 0.6.0, an attempt has no ID.
+ * to that start.
  */
 import { jobErrorBytesMax } from "../../../api/names.ts";
 import type { ScheduleBody } from "../../../api/schemas.ts";
 import type { AttemptStartView } from "../../../api/types.ts";
 import { present } from "../../../base/assert.ts";
 import { isUnsuccessful } from "../../../base/job-outcomes.ts";
-import { isUnsupported } from "../protocol/notes.ts";
 import type { OutcomeReport } from "../protocol/outcome-reports.ts";
 import { defaultTimeoutMs } from "../routing/requests.ts";
 import type { SendRequest } from "../routing/try.ts";
@@ -30,8 +29,8 @@ export interface AttemptPlan {
 
 export type AttemptStart =
   | ({ readonly kind: "started" } & Omit<AttemptStartView, "claimId">)
-  /** The cluster's nodes must run at least this release. */
-  | { readonly kind: "unsupported"; readonly release: "0.5.0" | "0.6.0" | "0.9.0" }
+  /** `once` needs lock machine version 15, and so every member on 0.9.0 or later. */
+  | { readonly kind: "unsupported" }
   | { readonly kind: "rejected"; readonly response: ApiResponse };
 
 /** Limits how long monitoring can delay a job. */
@@ -89,22 +88,9 @@ export class JobAttempt {
       this.#marker = once && { lock, once, jobKey: view.jobKey ?? jobKey, jobNumber };
       return { kind: "started", ...view };
     }
-    const isUnknown = unknownFieldOf(problemOf(response)) !== undefined;
-    if (once && (isUnknown || isUnsupported(response))) return { kind: "unsupported", release: "0.9.0" };
-    if (!isUnsupported(response)) return { kind: "rejected", response };
-    this.#id = undefined;
-    await this.close();
-    if (overdueAfterMs === undefined) return { kind: "unsupported", release: "0.6.0" };
-    const older = await send({
-      method: "POST",
-      path: `/v1/claims/${claimId}:start-job`,
-      sessionId,
-      body: { overdueAfterMs, step },
-    });
-    if (older.status === 200) return { kind: "started", due: true, warnings: [] };
-    return older.status === 404
-      ? { kind: "unsupported", release: "0.5.0" }
-      : { kind: "rejected", response: older };
+    const problem = problemOf(response);
+    const isUnsupported = once && (problem.reason === "version" || unknownFieldOf(problem) !== undefined);
+    return isUnsupported ? { kind: "unsupported" } : { kind: "rejected", response };
   }
 
   /** Reports the success of a job that was due, which records it as done. Idempotent. */

@@ -4,7 +4,6 @@
  */
 import type { AttemptStartView } from "../../../api/types.ts";
 import { errorMessageOf } from "../../../base/error-message.ts";
-import { unsupportedPauseMs, unsupportedRetryMs } from "../acquire/acquire.ts";
 import type { Hold } from "../acquire/hold.ts";
 import type { LockOptions, Work, WorkOptions } from "../acquire/options.ts";
 import { sendReport, type WorkFailure } from "../acquire/outcome.ts";
@@ -26,6 +25,10 @@ export type OnceResult<T> =
 
 export type StartPlan = Omit<AttemptPlan, "lock">;
 type Started = Omit<AttemptStartView, "claimId">;
+
+/** A new cluster raises its version only once its leader has connected to every member. */
+const versionRetryMs = 5_000;
+const versionPauseMs = 200;
 
 export class JobRun {
   readonly hold: Hold;
@@ -93,7 +96,7 @@ export class JobRun {
     const { claims, clock } = hold.session;
     this.#isMonitored = (plan.overdueAfterMs ?? plan.schedule) !== undefined;
     const send = startSenderOf(claims, plan.once === true);
-    const untilMs = clock.now() + unsupportedRetryMs;
+    const untilMs = clock.now() + versionRetryMs;
     for (;;) {
       const start = await this.#attempt.start(send, { ...plan, lock: this.#lock });
       if (start.kind === "rejected") throw await startFailureOf(hold, start.response);
@@ -101,9 +104,8 @@ export class JobRun {
         for (const { code, message } of start.warnings) warnOnce(message, `${code} ${hold.name}`);
         return start;
       }
-      // A new cluster raises its version moments after it has started.
-      if (plan.once !== true || clock.now() >= untilMs) throw unsupportedError(start.release);
-      await sleep(unsupportedPauseMs, undefined, clock.host);
+      if (clock.now() >= untilMs) throw unsupportedError();
+      await sleep(versionPauseMs, undefined, clock.host);
     }
   }
 
@@ -182,8 +184,8 @@ async function startFailureOf(hold: Hold, response: ApiResponse): Promise<Error>
   });
 }
 
-function unsupportedError(release: string): RefusedError {
-  const detail = `This job requires nodes of ${release} or later. Upgrade every member.`;
+function unsupportedError(): RefusedError {
+  const detail = "This call requires nodes of 0.9.0 or later. Upgrade every member.";
   return new RefusedError({ code: "config-conflict", reason: "version", detail });
 }
 

@@ -1,8 +1,7 @@
-/** Reports how the work under a hold has ended. Older nodes get what they understand. */
+/** Reports how the work under a hold has ended. */
 import type { JobOutcome, TerminationCause } from "../../../base/job-outcomes.ts";
 import type { SendRequest } from "../routing/try.ts";
 import type { ApiResponse } from "../values/responses.ts";
-import { sendWithFallback } from "./older-nodes.ts";
 
 export interface OutcomeReport {
   readonly outcome: JobOutcome;
@@ -42,12 +41,6 @@ export function releaseWithReport(
   report: OutcomeReport,
   limits: ReportLimits,
 ): Promise<ApiResponse> {
-  const request = { method: "DELETE", path: `/v1/claims/${claimId}`, sessionId, ...limits } as const;
-  // Release 0.4.0 accepts only the exit code, and earlier ones accept neither.
-  return sendWithFallback(
-    send,
-    { ...request, body: { ...report, attemptId: undefined } },
-    { ...request, body: { exitCode: report.exitCode } },
-    request,
-  );
+  const body = { ...report, attemptId: undefined };
+  return send({ method: "DELETE", path: `/v1/claims/${claimId}`, sessionId, body, ...limits });
 }

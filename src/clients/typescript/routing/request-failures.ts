@@ -30,11 +30,10 @@ export class NoResponse extends Error {
 
 /** Formats the reason for the failure as the first part of a user-facing message. */
 export function formatNoResponse({ failure, tried }: NoResponse): string {
-  const { kind, text, code, via } = failure;
+  const { kind, text, code } = failure;
   if (kind === "foreign" || code === "tls-required") return text;
   if (kind === "responded") return `the cluster is currently unavailable: ${text} Tried: ${tried.join(", ")}`;
   if (kind === "untrusted") return `no request was sent: ${text}`;
-  if (via !== undefined) return `the leader is unreachable from this client: ${text}`;
   return `no node is responding (${text}); tried: ${tried.join(", ")}`;
 }
 
@@ -60,7 +59,7 @@ export class RequestFailures {
   /** Origins where nothing listens. */
   #refused: Set<string> | undefined;
   /** The last failure of each kind. */
-  readonly #last: Partial<Record<"response" | "unreachedLeader" | "permanent" | "complete", TryFailure>> = {};
+  readonly #last: Partial<Record<"response" | "permanent" | "complete", TryFailure>> = {};
 
   /**
    * Records a failure. `isCutShort` is true if the try had a shorter timeout than usual.
@@ -75,7 +74,6 @@ export class RequestFailures {
     const last = this.#last;
     this.count++;
     this.isInDoubt ||= mayHaveHappened(failure, hasResponded);
-    if (failure.via !== undefined) last.unreachedLeader = failure;
     // Keep a member's response in preference to one from a node that is still waiting to join, because that
     // node knows nothing about the cluster.
     if (kind === "responded" && (last.response?.isOutside !== false || failure.isOutside !== true))
@@ -101,8 +99,8 @@ export class RequestFailures {
 
   /** Returns the most informative failure. A node's response is preferred to a connection error. */
   mostInformative(): TryFailure | undefined {
-    const { response, unreachedLeader, permanent, complete } = this.#last;
-    return response ?? unreachedLeader ?? (this.isAnyReached ? undefined : permanent) ?? complete;
+    const { response, permanent, complete } = this.#last;
+    return response ?? (this.isAnyReached ? undefined : permanent) ?? complete;
   }
 
   toError(failure: TryFailure, tried: Iterable<string>): NoResponse {

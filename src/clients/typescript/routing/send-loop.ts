@@ -111,7 +111,7 @@ export class SendLoop {
         if (next === undefined) return this.#finish({ attempt, response: fallback });
         continue;
       }
-      const failure = result.kind === "redirect" ? this.#follow(address.url, result) : result.failure;
+      const failure = result.kind === "redirect" ? this.#follow(address.url, result.origin) : result.failure;
       if (failure instanceof Address) {
         next = failure;
         continue;
@@ -220,10 +220,7 @@ export class SendLoop {
   }
 
   /** Returns a redirect's target, or why the next try cannot go there. */
-  #follow(
-    via: string,
-    { origin, clusterId }: Extract<TryResult, { readonly kind: "redirect" }>,
-  ): Address | TryFailure {
+  #follow(via: string, origin: string): Address | TryFailure {
     const { addresses, discovery } = this.#routing;
     this.#failures.isAnyReached = true;
     // A redirect from HTTPS to HTTP is not followed, because it would expose the session ID in cleartext.
@@ -232,11 +229,7 @@ export class SendLoop {
     if (target?.isTrusted === false) discovery.connect(true, (each) => each === target);
     else if (target !== undefined && !(target.hasFailed && this.tried.includes(target)))
       return ++this.#redirects <= redirectsMax ? target : redirectLoop(via);
-    // A node that reports its cluster ID is new enough to proxy, so it redirects only if it cannot reach the leader.
-    if (clusterId !== undefined) return noRoute(via, origin);
-    if (target === undefined) return downgrade(via, origin);
-    const text = `${via} redirected to the leader at ${origin}, which failed: ${target.failure?.text ?? "no response"}`;
-    return { kind: "broken", text, via, code: undefined, retryAfterMs: undefined, isUnsent: true };
+    return unreachableLeader(via, origin, isDowngrade);
   }
 
   #isNothingListening(): boolean {
@@ -307,20 +300,9 @@ class RequestTime {
   }
 }
 
-function downgrade(from: string, to: string): TryFailure {
-  const text = `${from} redirected to the leader at ${to}, which does not use TLS: the redirect was not followed`;
-  return {
-    kind: "foreign",
-    text,
-    code: undefined,
-    retryAfterMs: undefined,
-    isUnsent: true,
-    isPermanent: true,
-  };
-}
-
-function noRoute(origin: string, leader: string): TryFailure {
-  const text = `Neither ${origin} nor this client can reach the leader at ${leader}.`;
+/** A node proxies every request, so it redirects only if it cannot reach the leader itself. */
+function unreachableLeader(origin: string, leader: string, lacksTls: boolean): TryFailure {
+  const text = `Neither ${origin} nor this client can reach the leader at ${leader}${lacksTls ? ", which does not use TLS" : ""}.`;
   return { kind: "responded", text, code: "no-leader", retryAfterMs: undefined };
 }
 

@@ -1,8 +1,7 @@
 /** Classifies what one endpoint returned: a node's response, a redirect, or a failure. Does no I/O. */
 import { clusterHeader } from "../../../api/frames.ts";
-import type { ClusterView } from "../../../api/types.ts";
 import { parseObject } from "../../../base/json.ts";
-import { type ApiResponse, parseProblem, problemOf, viewOf } from "../values/responses.ts";
+import { type ApiResponse, parseProblem, problemOf } from "../values/responses.ts";
 import type { ClientHttpResponse, HttpFailure } from "./http-types.ts";
 
 export type TryResult = Responder &
@@ -21,7 +20,7 @@ export type TryResult = Responder &
 interface Responder {
   /** The ID of the node that responded, which may be empty on a WebSocket. Undefined if no node did. */
   readonly node?: string | undefined;
-  /** The ID of that node's cluster. Nodes before 0.5.0 do not report it. */
+  /** The ID of that node's cluster. Undefined until it has joined one. */
   readonly clusterId?: string | undefined;
 }
 
@@ -47,8 +46,6 @@ export interface TryFailure {
   readonly status?: number;
   /** True if the request definitely did not reach any node. */
   readonly isUnsent?: boolean;
-  /** The node that redirected the request to this endpoint. */
-  readonly via?: string;
   /**
    * True if the node has not joined the cluster yet: it is waiting to be added or still loading its data.
    * Such a node knows nothing about the cluster.
@@ -85,10 +82,8 @@ export function classify(origin: string, received: ClientHttpResponse, expectedI
   });
   // Only a node's body is read. A proxy's JSON must not be mistaken for a result or an error code.
   const body = node === undefined ? undefined : (received.body ?? parseObject(received.text));
-  // Nodes before 0.5.0 report their cluster only in the body of /v1/cluster.
-  const reportedId = clusterId ?? (body && viewOf<Partial<ClusterView>>({ status, body })?.clusterId);
-  if (reportedId !== undefined && (reportedId !== (expectedId ?? reportedId) || status === 421)) {
-    const text = `${origin} belongs to another cluster, ${reportedId}`;
+  if (clusterId !== undefined && (clusterId !== (expectedId ?? clusterId) || status === 421)) {
+    const text = `${origin} belongs to another cluster, ${clusterId}`;
     return fail({ kind: "foreign", text, code: otherClusterCode, isUnsent: true });
   }
   // A gateway's redirect, such as from http to https, is followed too. It decides nothing about the request.

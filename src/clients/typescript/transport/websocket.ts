@@ -70,7 +70,7 @@ export class Connection {
   #isReached = false;
   /** The token sent with the handshake. The node rechecks it for every request. */
   #token: string | undefined;
-  /** The cluster that accepted the handshake. Nodes before 0.5.0 do not report it. */
+  /** The cluster that accepted the handshake. */
   #clusterId: string | undefined;
   #isOpen = false;
   #hasEnded = false;

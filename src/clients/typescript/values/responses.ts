@@ -89,10 +89,7 @@ export function isInvalidField(problem: PartialProblem, path: string): boolean {
 
 /** Returns the path of a field that the node does not know, if it has rejected one. */
 export function unknownFieldOf(problem: PartialProblem): string | undefined {
-  // Nodes before 0.3.0 do not set `unknown`.
-  const isUnknown = ({ unknown, message }: FieldError): boolean =>
-    unknown ?? message === "is not a field of this request";
-  return fieldErrorsOf(problem).find(isUnknown)?.path;
+  return fieldErrorsOf(problem).find(({ unknown }) => unknown)?.path;
 }
 
 function isSuccess(status: number): boolean {

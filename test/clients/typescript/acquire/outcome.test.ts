@@ -4,23 +4,25 @@ import type { ApiRequest } from "../../../../src/clients/typescript/routing/try.
 import { machineHost } from "../../../../src/clients/typescript/transport/host.ts";
 import { createHoldfast } from "../../../../src/index.ts";
 
-it.each([
-  ["is not sent to a node that reports no cluster ID", undefined, [undefined]],
-  ["is dropped after an older leader has rejected it", "c1", ["failed", undefined]],
-])("an outcome %s", async (_, clusterId, expected) => {
+it("an acquire is sent again without its schedule if the node does not know that field", async () => {
   const sent: unknown[] = [];
-  const request = async ({ body }: ApiRequest) => {
-    sent.push(body?.["outcome"]);
-    const errors = [{ path: "/outcome", message: "is not a field of this request", unknown: true }];
-    return body?.["outcome"] === undefined
+  const request = async ({ body = {} }: ApiRequest) => {
+    sent.push([body["standby"], body["schedule"]]);
+    const errors = [{ path: "/schedule", message: "is not a field of this request", unknown: true }];
+    return body["schedule"] === undefined
       ? { status: 200, text: "", body: { claimId: "c" } }
       : { status: 422, text: "", body: { code: "invalid", errors } };
   };
-  const claims = createClaims({ requests: { request, clusterId }, host: machineHost, timeoutMs: 1_000 });
+  const claims = createClaims({ requests: { request }, host: machineHost, timeoutMs: 1_000 });
+  const schedule = { expression: "* * * * *" };
 
-  const { status } = await claims.end({ sessionId: "s", claimId: "c" }, { outcome: "failed" });
+  const { status } = await claims.acquire({ sessionId: "s", claimId: "c", standby: true, schedule });
 
-  expect([status, sent]).toEqual([200, expected]);
+  expect(status).toBe(200);
+  expect(sent).toEqual([
+    [true, schedule],
+    [true, undefined],
+  ]);
 });
 
 it("overdueAfterMs is rejected before any request if it is out of range, or not for one exclusive lock", async () => {

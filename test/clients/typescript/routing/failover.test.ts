@@ -72,7 +72,12 @@ function exchange(
     };
     if (origin === cluster.silent) queued?.();
     else if (pathname === "/v1/claims/waiting" && origin === cluster.leader) queued?.();
-    else if (search !== "" && !cluster.holdsPolls) respond(422);
+    else if (search !== "" && !cluster.holdsPolls)
+      resolve({
+        status: 503,
+        headers: { "holdfast-node": origin },
+        text: '{"code":"overloaded","reason":"watchers"}',
+      });
     else if (Number(searchParams.get("afterTerm") ?? 0) >= cluster.term) openPolls.add(succeed);
     else if (pathname === "/v1/cluster" || origin === cluster.leader || (passOn && cluster.proxies))
       succeed();
@@ -135,7 +140,7 @@ it("a request that is not slow yet leaves a deposed leader together with the slo
   expect(sent).toContain(`${n2} /v1/sessions`);
 });
 
-it("a waiting request polls for a new leader at most once a minute if the nodes do not support long polling", async () => {
+it("a waiting request polls for a new leader at most once a minute if the nodes have too many polls", async () => {
   const requests = await clientOfSilentLeader();
   cluster.holdsPolls = false;
 

@@ -51,7 +51,7 @@ function exchange(
   });
 }
 
-/** A node of a cluster that n1 leads. Without an ID, it is a 0.4.0 node, which does not proxy `listLocks`. */
+/** A node of a cluster that n1 leads. Without an ID, a follower redirects `listLocks` instead of proxying it. */
 function node(role: "leader" | "follower", id?: string): Service {
   const own = {
     "holdfast-node": role === "leader" ? n1 : n2,
@@ -177,10 +177,11 @@ describe("a client of a follower", () => {
   it("follows no redirect that would drop TLS", async () => {
     services = { "https://gateway": node("follower"), [n1]: node("leader") };
 
-    expect(await after(10, client(["https://gateway"]).request(listLocks))).toMatchObject({
+    expect(await after(11_000, client(["https://gateway"]).request(listLocks))).toMatchObject({
       name: "NoResponse",
+      message: expect.stringContaining("does not use TLS"),
     });
-    expect(sent).toEqual(["https://gateway/v1/locks"]);
+    expect(new Set(sent)).toEqual(new Set(["https://gateway/v1/locks"]));
   });
 
   it("spends no time on unreachable members during a failover", async () => {

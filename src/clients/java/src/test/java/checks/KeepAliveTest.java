@@ -41,12 +41,12 @@ public final class KeepAliveTest {
           return failure;
         }
       }
-      String body = "{'sessionRef':'s','state':'held','fence':1,'resources':[{'lock':'a'}],'clusterId':'c',"
+      String body = "{'sessionRef':'s','state':'held','fence':1,'resources':[{'lock':'a'}],"
           + "'renewAfterMs':20,'leaseMs':" + leaseMs + ",'keepAliveNodes':" + keepAliveNodes + "}";
       if (isOnlyMember && request.startsWith("GET /v1/cluster ")) {
-        body = "{'clusterId':'c','leader':'n1','members':[{'id':'n1'}]}";
+        body = "{'leader':'n1','members':[{'id':'n1'}]}";
       }
-      String headers = "Holdfast-Node: n" + mock.port() + "\r\n";
+      String headers = "Holdfast-Node: n" + mock.port() + "\r\nHoldfast-Cluster: c\r\n";
       return MockNode.response(200, body.replace('\'', '"')).replace(MockNode.NODE, headers);
     }
 

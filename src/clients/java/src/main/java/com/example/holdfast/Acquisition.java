@@ -27,7 +27,7 @@ final class Acquisition implements Recovery.Participant {
   HoldfastException failure;
   /** The caller has failed, and will not close a grant. */
   volatile boolean isAbandoned;
-  /** The fields that mark a standby. Set before the start, and cleared if a node does not know them. */
+  /** The fields that mark a standby. Set before the start. */
   Map<String, Object> standby = Map.of();
   /** Set before the start. A nested call must not wait behind acquires that may need its hold's release. */
   boolean isNested;
@@ -207,9 +207,7 @@ final class Acquisition implements Recovery.Participant {
     if (outer != null) {
       body.putIfAbsent("beside", outer.id);
     }
-    if (client.cluster.nodes.hasNewNode) {
-      body.putAll(standby);
-    }
+    body.putAll(standby);
     acks = session.addAcks(body);
     Request post = Request.post("/v1/claims", body).session(session);
     if (named != null) {
@@ -359,9 +357,6 @@ final class Acquisition implements Recovery.Participant {
     } else if (Set.of("cancelled", "wait-timeout", "forgotten").contains(error.code())
         || response.hasCode("claim-conflict") && response.body.isTrue("forgotten")
         || response.hasCode("claim-ended") && !response.reason().equals("revoked")) {
-      next();
-    } else if (!standby.isEmpty() && response.hasUnknownField()) {
-      standby = Map.of();
       next();
     } else if (response.hasCode("invalid") && response.body.string("detail").contains("waitMs")) {
       retryWithShorterWait(error);

@@ -10,10 +10,10 @@ import java.util.concurrent.TimeUnit;
 /** Ties the report on some work to its start. Not for the loop. */
 final class Attempt {
   private static final int ERROR_LENGTH_MAX = 2_048;
-  /** How long a start is retried at a cluster that is too old. A new one raises its version moments after it starts. */
-  private static final long UNSUPPORTED_MS = 5_000;
+  /** How long a start is retried for the cluster's version, which a new leader raises once it knows every member's. */
+  private static final long VERSION_RETRY_MS = 5_000;
 
-  /** Null if nothing was announced, or the cluster is older than 0.6.0. */
+  /** Null if nothing was announced. */
   String id;
   /** The cluster has not said whether the job is due, so no work has run. */
   boolean hasStartFailed;
@@ -36,15 +36,7 @@ final class Attempt {
 
   /** Throws only if the hold is lost. If the cluster does not confirm the start, the work runs unmonitored. */
   void startMonitored() {
-    Response response = cluster.nodes.hasNewNode
-        ? send(prepare(Map.of()))
-        : Response.unavailable("the cluster is older than 0.5.0", null);
-    if (isUnsupported(response)) {
-      id = null;
-      closeLease();
-      Map<String, ?> body = Map.of("overdueAfterMs", hold.request.overdueAfterMs, "step", isStep);
-      response = hold.post(":start-job", body, Reports.startJobMs(cluster.timeoutMs));
-    }
+    Response response = send(prepare(Map.of()));
     if (!response.isOk()) {
       cluster.threads.warn("The job \"" + hold.request + "\" runs unmonitored", response.error());
     }
@@ -55,13 +47,9 @@ final class Attempt {
     hasStartFailed = true;
     Map<String, Object> body = prepare(identity);
     body.put("once", true);
-    long until = Clock.now() + UNSUPPORTED_MS;
+    long until = Clock.now() + VERSION_RETRY_MS;
     Response response = send(body);
-    for (; isUnsupported(response) || response.hasUnknownField(); response = send(body)) {
-      if (Clock.now() >= until) {
-        String message = "This job requires nodes of 0.9.0 or later. Upgrade every member.";
-        throw new HoldfastException("config-conflict", "version", message, null);
-      }
+    for (; response.reason().equals("version") && Clock.now() < until; response = send(body)) {
       Thread.sleep(Call.RETRY_MS);
     }
     hasStartFailed = !response.isOk();
@@ -95,10 +83,6 @@ final class Attempt {
     return response;
   }
 
-  private static boolean isUnsupported(Response response) {
-    return response.reason().equals("version") || response.hasCode("not-found") && !response.body.has("missing");
-  }
-
   /** Leaves the outcome for the release. A named holder's hold continues, so its outcome needs a request. */
   void end(Map<String, String> outcome, Throwable error) {
     Map<String, String> fields = new HashMap<>(outcome);
@@ -115,7 +99,7 @@ final class Attempt {
       if (id != null && !hold.isValid() && hold.loss() == null) {
         cluster.awaitUninterruptibly(hold.claim.releaseRequest(), session.client.closing);
       }
-    } else if (delivery == Reports.Delivery.REQUEST && cluster.nodes.hasNewNode) {
+    } else if (delivery == Reports.Delivery.REQUEST) {
       report(fields);
     }
     closeLease();

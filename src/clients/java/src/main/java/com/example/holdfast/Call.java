@@ -138,10 +138,6 @@ class Call {
     }
     if (isLastTry && response.verdict != Verdict.FINAL) {
       giveUp();
-    } else if (response.reason().equals("version") && !isLastTry
-        && Clock.now() - begun < Math.min(timeoutMs - RETRY_MS, 5_000)) {
-      target = address;
-      scope.after(RETRY_MS, this::enqueue); // A new cluster rejects newer fields until all members have reported.
     } else if (lacksLeader(response)) {
       seekLeader(address, response);
     } else if (response.verdict == Verdict.FINAL) {
@@ -165,8 +161,7 @@ class Call {
 
   /** Takes the result of a try that was left. Unless it ends the request, the latest try decides what follows. */
   void handleLate(Address address, Response response) {
-    boolean isDecisive = response.verdict == Verdict.FINAL && !Verdict.needsToken(response)
-        && !response.reason().equals("version") && !lacksLeader(response);
+    boolean isDecisive = response.verdict == Verdict.FINAL && !Verdict.needsToken(response) && !lacksLeader(response);
     if (isDecisive && scope.isOpen()) {
       if (isPending()) {
         latest.leave();
@@ -225,8 +220,7 @@ class Call {
   private void follow(String origin, Response redirect) {
     String url = Nodes.originOf(redirect.location);
     String why = "an invalid address, or to one without TLS";
-    boolean isAllowed = url != null && (Nodes.isTls(url) || !Nodes.isTls(origin));
-    if (isAllowed) {
+    if (url != null && (Nodes.isTls(url) || !Nodes.isTls(origin))) {
       Address address = nodes.table.at(url);
       if (!address.isTrusted) {
         cluster.discovery.connect(true, each -> each == address);
@@ -239,11 +233,7 @@ class Call {
     }
     Response failed = Response.unavailable(origin + " redirects to " + why, null);
     failed.isForeign = true;
-    if (!isAllowed && redirect.cluster.isEmpty() && !request.isRenewal) { // Before 0.5.0, not every route is proxied.
-      finish(failed);
-    } else {
-      handleFailure(origin, failed);
-    }
+    handleFailure(origin, failed);
   }
 
   private void handleFailure(String origin, Response response) {

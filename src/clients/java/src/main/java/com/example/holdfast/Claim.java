@@ -141,19 +141,13 @@ final class Claim {
   }
 
   Request releaseRequest() {
-    Map<String, String> body = session.cluster.nodes.hasNewNode && !outcome.isEmpty() ? outcome : null;
-    Request request = Request.delete("/v1/claims/" + id, body).session(session);
-    request.batchable("release", body == null ? Map.of() : body).operation.put("claimId", id);
+    Request request = Request.delete("/v1/claims/" + id, outcome.isEmpty() ? null : outcome).session(session);
+    request.batchable("release", outcome).operation.put("claimId", id);
     return request;
   }
 
   private void sendRelease(Scope scope, CompletableFuture<HoldfastException> result) {
     session.cluster.send(releaseRequest(), scope, response -> {
-      if (response.hasUnknownField() && !outcome.isEmpty()) {
-        outcome = Map.of();
-        sendRelease(scope, result);
-        return;
-      }
       if (!response.isOk() && response.status != 404 && response.status != 409 && response.status != 410) {
         // Giving up would leave the lock held for as long as the session is renewed.
         scope.after(Call.RETRY_MS, () -> sendRelease(scope, result));

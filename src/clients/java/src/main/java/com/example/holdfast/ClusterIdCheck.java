@@ -107,7 +107,7 @@ final class ClusterIdCheck {
     // Behind a port forward, a member's address may lead to another cluster from here.
     Set<String> vouched = connected.contains(view.url) ? connected : Set.of(view.url);
     Survey survey = new Survey();
-    nodes.given.stream().filter(vouched::contains).forEach(url -> record(survey, url, view.reportedCluster()));
+    nodes.given.stream().filter(vouched::contains).forEach(url -> record(survey, url, view.cluster));
     List<String> others = new ArrayList<>(nodes.given);
     others.removeAll(survey.ids.keySet());
     Identity checked = current;
@@ -150,7 +150,7 @@ final class ClusterIdCheck {
     surveying = scope;
     Set<String> pending = new HashSet<>(urls);
     for (String url : urls) {
-      queryWhile(url, response -> current == before && record(survey, url, response.reportedCluster()), () -> {
+      queryWhile(url, response -> current == before && record(survey, url, response.cluster), () -> {
         if (pending.remove(url) && pending.isEmpty()) {
           if (current == before) {
             maybeAdopt(survey);

@@ -100,7 +100,7 @@ final class FailoverWatch {
     String member = node.isEmpty() ? "" : "&member=" + Request.escape(node);
     Request request = Request.discovery("?afterTerm=" + afterTerm + "&pollMs=" + Request.POLL_MS + member);
     polls.put(address, new Try(cluster, other, request.held(Request.POLL_MS), cluster.background, response -> {
-      if (response.hasCode("invalid") || response.reason().equals("watchers")) { // The node is too old, or too busy.
+      if (response.reason().equals("watchers")) { // The node has too many polls.
         pollAt = Clock.now() + 60_000;
       } else if (response.isOk() && response.body.has("leader")) {
         handleView(address, response.body);

@@ -24,8 +24,6 @@ final class Nodes {
   long discoverAt;
   /** The time of the first response. */
   long respondedAt = Long.MAX_VALUE;
-  /** A node has sent Holdfast-Cluster, and so is not older than 0.5.0. Safe on any thread. */
-  volatile boolean hasNewNode;
 
   /** {@code isSecured} means that a token or a CA is configured, so that a missing scheme means HTTPS. */
   Nodes(String endpoints, boolean isSecured) {

@@ -53,11 +53,6 @@ final class Response {
     return response;
   }
 
-  /** Returns an empty string if there is none. Nodes before 0.5.0 report it only in the body of /v1/cluster. */
-  String reportedCluster() {
-    return cluster.isEmpty() ? body.string("clusterId") : cluster;
-  }
-
   boolean wasReceived() {
     return status != 0 || isForeign;
   }
@@ -75,11 +70,6 @@ final class Response {
     return Arrays.asList(codes).contains(code());
   }
 
-  /** Returns true if a node before 0.5.0 has rejected a newer field. A new follower may proxy to an old leader. */
-  boolean hasUnknownField() {
-    return body.list("errors").stream().anyMatch(error -> error.isTrue("unknown"));
-  }
-
   String reason() {
     return body.has("reason") ? body.string("reason") : body.get("ended").string("reason");
   }
@@ -93,6 +83,9 @@ final class Response {
   HoldfastException error() {
     if (failure != null) {
       return failure;
+    } else if (reason().equals("version") || body.list("errors").stream().anyMatch(each -> each.isTrue("unknown"))) {
+      String message = "This call requires nodes of 0.9.0 or later. Upgrade every member.";
+      return new HoldfastException("config-conflict", "version", message, null);
     } else if (hasCode("deadlock", "already-held")) {
       return new DeadlockException(code(), body.string("detail"), NotAcquiredException.blockerOf(body));
     } else if (hasCode("locked", "wait-timeout", "superseded")) {

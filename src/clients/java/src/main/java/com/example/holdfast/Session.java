@@ -84,7 +84,7 @@ final class Session {
     }
   }
 
-  /** A cluster that has never sent an ack gets no field, which nodes before 0.5.0 would reject. */
+  /** Moves pending acks into an acquire's body, which lets the cluster forget those claims. */
   List<Long> addAcks(Map<String, Object> body) {
     List<Long> newest = acks.subList(Math.max(0, acks.size() - ACKS_MAX), acks.size());
     List<Long> taken = List.copyOf(newest);

@@ -184,7 +184,7 @@ final class Try {
       failed = Response.unavailable(why, Verdict.isPermanent(response) ? new ProtocolException(why) : null);
     } else if (response.verdict == Verdict.OTHER_CLUSTER) {
       failed = Response.unavailable(address.url + " belongs to another cluster", null);
-      failed.cluster = response.reportedCluster();
+      failed.cluster = response.cluster;
       address.isTrusted = nodes.given.contains(address.url);
     } else if (response.verdict != Verdict.NO_RESPONSE) {
       recordResponse(response);
@@ -210,7 +210,6 @@ final class Try {
     address.isTrusted = true;
     address.node = response.node;
     response.url = address.url;
-    nodes.hasNewNode |= !response.cluster.isEmpty();
     if (cluster.idCheck.current.id.isEmpty()) {
       cluster.idCheck.current.id = response.cluster;
     }

@@ -21,7 +21,7 @@ enum Verdict {
   /** The cluster ID is empty while it is unknown. */
   static Verdict of(Response response, String clusterId, boolean hasPrefix) {
     int status = response.status;
-    String reported = response.reportedCluster();
+    String reported = response.cluster;
     if (status == 0) {
       return NO_RESPONSE;
     } else if (response.node.isEmpty()) {
