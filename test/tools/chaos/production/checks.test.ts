@@ -2,7 +2,6 @@ import { describe, expect, it } from "vitest";
 import * as checks from "./check-ledger.ts";
 import { compareHistory, compareJobs, compareStatistics } from "./check-reports.ts";
 import { Ledger } from "./ledger.ts";
-import { showsPreviousCloseCrash } from "./releases.ts";
 import { findGrowth } from "./resources.ts";
 
 /** `1 once` starts the instance `1` and sends it task 1. Tasks use one name, except with `other`. A line takes one second. */
@@ -258,14 +257,4 @@ describe("findGrowth", () => {
 
     expect(findGrowth(new Map([[`${name} (process 1)`, samples]]))).toHaveLength(count);
   });
-});
-
-it.each([
-  ["code.startsWith is not a function", "previous", true],
-  ["code.startsWith is not a function", "current", false],
-  ["message is not defined", "previous", false],
-])("the crash `%s` of the %s release is known: %s", (message, release, isKnown) => {
-  const log = `\nTypeError: ${message}\n    at formatConnectionError (file:///run/${release}/node_modules/holdfast/lib/requests.js:809:11)\n`;
-
-  expect(showsPreviousCloseCrash(log)).toBe(isKnown);
 });

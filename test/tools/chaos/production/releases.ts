@@ -9,19 +9,12 @@ import { quickStart } from "../../../interop/java/java.ts";
 import { root } from "../../../support/root.ts";
 import type { Build } from "../members.ts";
 
-/** The release that a run upgrades from. */
-export const previousCommit = "53ee059c";
+/** The release that a run upgrades from, 0.8.0. */
+export const previousCommit = "f7805f28";
 export const languages = ["typescript", "python", "go", "java", "cli"] as const;
 export type Language = (typeof languages)[number];
 export const memoryLimitMiB = 512;
 export const applications = join(root, "test/tools/chaos/production/applications");
-
-/** True if the log shows the crash of 0.7.0's TypeScript client that closes as a failover poll starts. */
-export function showsPreviousCloseCrash(log: string): boolean {
-  return /^TypeError: code\.startsWith is not a function\n +at formatConnectionError .*\/previous\//m.test(
-    log,
-  );
-}
 
 export interface Installation {
   /** The applications' working directory. */
@@ -64,7 +57,7 @@ export async function install(release: string | undefined, directory: string): P
   await run(directory, "python3", "-m", "zipfile", "-e", fileOf(/\.whl$/), ".");
   for (const source of ["application.go", "crowd.go"]) {
     await run(directory, "go", "build", "-trimpath", source);
-    if (release !== previousCommit) await run(directory, "go", "vet", "-trimpath", source);
+    await run(directory, "go", "vet", "-trimpath", source);
   }
   await run(directory, "go", "build", "-trimpath", "-o", "traffic", ...traffic);
   await run(directory, "javac", "-Xlint:all", "-Werror", "-cp", classPath, "Application.java");

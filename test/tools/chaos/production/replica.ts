@@ -1,18 +1,10 @@
 /** One replica of an application: a process that deploys and crashes replace, and that is sent tasks. */
-import { readFileSync } from "node:fs";
-import { join } from "node:path";
 import { present } from "../../../../src/base/assert.ts";
 import { find } from "../../../interop/programs.ts";
 import { onOwnHost } from "./cpu-shares.ts";
 import type { Task, TaskSpec } from "./ledger.ts";
 import type { LedgerFile } from "./ledger-file.ts";
-import {
-  applications,
-  type Installation,
-  type Language,
-  languages,
-  showsPreviousCloseCrash,
-} from "./releases.ts";
+import { applications, type Installation, type Language, languages } from "./releases.ts";
 import { credentials, type Site } from "./site.ts";
 import { type Started, within } from "./workspace.ts";
 
@@ -30,7 +22,6 @@ interface Context {
   readonly site: Site;
   readonly file: LedgerFile;
   readonly report: (violation: string) => void;
-  readonly progress: (text: string) => void;
 }
 
 /** Longer than an outage and a shutdown's deadline together. */
@@ -140,10 +131,9 @@ export class Replica {
 
   /** Sends SIGTERM. With `isDrained`, first waits for all tasks but elections. */
   async stop({ isDrained }: { readonly isDrained: boolean }): Promise<void> {
-    const { site, file, report, progress } = this.#context;
+    const { file, report } = this.#context;
     if (this.#process === undefined) return;
     const { id, tasks, child, kill } = this.#process;
-    const wasPrevious = this.#isPrevious;
     this.#process = undefined;
     if (
       isDrained &&
@@ -151,13 +141,9 @@ export class Replica {
     )
       report(`a call of ${id} hangs`);
     file.write({ kind: "stopping", id });
-    const readLog = (): string => readFileSync(join(site.workspace.artifacts, `${this.name}.log`), "utf8");
-    const logged = readLog().length;
     child.kill("SIGTERM");
     if (!(await within(stopLimitMs, () => file.ledger.instances.get(id)?.exited)))
       report(`${id} did not exit within ${stopLimitMs} ms of SIGTERM`);
-    else if (wasPrevious && showsPreviousCloseCrash(readLog().slice(logged)))
-      progress(`${id} met the known crash of the previous release's \`close\``);
     else if (![0, 143, "SIGTERM"].includes(child.exitCode ?? child.signalCode ?? 0))
       report(`${id} exited with ${child.exitCode ?? child.signalCode} after SIGTERM; see ${this.name}.log`);
     await kill();

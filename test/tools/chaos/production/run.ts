@@ -64,8 +64,7 @@ export async function runProfile({
 
   const violations: World["violations"] = { events: [], missingAlerts: [], falseAlerts: [] };
   const report = (text: string): void => void violations.events.push(text);
-  const createReplica = (options: ReplicaOptions): Replica =>
-    new Replica(options, { site, file, report, progress });
+  const createReplica = (options: ReplicaOptions): Replica => new Replica(options, { site, file, report });
   const replicas = planReplicas(seed).map(createReplica);
   const [workload, tenant] = [new Workload(seed, replicas), new Tenant(site)];
   const world: World = { site, ledger: file.ledger, replicas, workload, tenant, violations, createReplica };
