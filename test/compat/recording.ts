@@ -40,7 +40,7 @@ export interface RecordedSnapshot {
 
 export const recordingsFolder = join(root, "test/compat/fixtures/histories");
 
-/** The released commits, oldest first. The rolling-upgrade test starts from the last two. */
+/** The released commits, oldest first. The rolling-upgrade test starts from the last one. */
 export const releases: readonly string[] = [
   "9d60ed4",
   "99c1c05",

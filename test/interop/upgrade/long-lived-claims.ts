@@ -1,7 +1,7 @@
 /**
  * Claims that last for the whole upgrade, so that every snapshot contains the trailing fields of a claim
- * record. They include numbered permits, a pending revocation and a waiter that superseded an older one. If
- * the cluster supports them, they also include a note and a `latestNumber`.
+ * record. They include numbered permits, a pending revocation, a note, and a waiter that superseded an older
+ * one by its `latestNumber`.
  */
 import { expect } from "vitest";
 import { present } from "../../../src/base/assert.ts";
@@ -16,11 +16,7 @@ export interface LongLivedClaims {
 }
 
 /** `name` is used as the lock name and as the prefix for all other names and IDs. */
-export async function createLongLivedClaims(
-  api: Api,
-  name: string,
-  hasNotes: boolean,
-): Promise<LongLivedClaims> {
+export async function createLongLivedClaims(api: Api, name: string): Promise<LongLivedClaims> {
   const sessionOf = (role: string): string => `session-of-${name}-${role}`;
   const path = (role: string): string => `/v1/claims/${name}-${role}`;
   const read = (role: string) => api.send(`GET ${path(role)}?pollMs=0`, undefined, [200, 202]);
@@ -38,8 +34,8 @@ export async function createLongLivedClaims(
     slots: true,
   });
   const waiter = { lock: name, waitMs: hourMs };
-  const build = (number: number) => ({ ...waiter, latest: "web", ...(hasNotes && { latestNumber: number }) });
-  const note = hasNotes ? { note: "row 5000" } : {};
+  const build = (number: number) => ({ ...waiter, latest: "web", latestNumber: number });
+  const note = { note: "row 5000" };
 
   // This claim's slot is not the lowest one. A node therefore cannot recompute the slot, and must read it
   // from the snapshot.
@@ -47,7 +43,7 @@ export async function createLongLivedClaims(
   const slot = await acquire("high-slot", permits(1), 200);
   await release("low-slots");
   const holder = await acquire("holder", { lock: name }, 200);
-  if (hasNotes) await api.send(`POST ${path("holder")}:note`, { sessionId: sessionOf("holder"), ...note });
+  await api.send(`POST ${path("holder")}:note`, { sessionId: sessionOf("holder"), ...note });
   await api.send(`POST ${path("holder")}:revoke`, { inMs: hourMs, reason: "hotfix" });
   await acquire("old-build", build(5), 202);
   await acquire("other", waiter, 202);
@@ -68,7 +64,7 @@ export async function createLongLivedClaims(
       const rest = await acquire("other-slots", permits(3), 200);
       const slots = [rest, slot].flatMap(({ resources }) => resources?.[0]?.slots ?? []);
       expect(new Set(slots).size).toBe(4);
-      if (hasNotes) await acquire("late-build", build(6), "superseded");
+      await acquire("late-build", build(6), "superseded");
       await release("holder");
       const next = await read("new-build");
       expect(next).toMatchObject({ state: "held", resources: [{ lock: name, ...note }] });

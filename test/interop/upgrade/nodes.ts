@@ -61,6 +61,15 @@ export async function moveLeadership(cluster: Cluster, api: Api, node: ClusterNo
   await eventually(leads, () => `${node.id} did not become the leader\n${node.stderr}`);
 }
 
+export async function reachVersion(cluster: Cluster, version: number): Promise<void> {
+  const reach = (node: ClusterNode): Promise<boolean> =>
+    eventually(
+      async () => (await versionOf(node)) === version,
+      () => `${node.id} did not reach version ${version}\n${node.stderr}`,
+    );
+  await Promise.all(cluster.nodes.map(reach));
+}
+
 /** Returns the node's lock machine version, read from a fresh snapshot. */
 export async function versionOf(node: ClusterNode): Promise<number> {
   return readSnapshot(await takeSnapshot(node)).version;

@@ -2,12 +2,9 @@
 import { execFileSync } from "node:child_process";
 import { onTestFinished } from "vitest";
 import { parse, stringify } from "yaml";
-import { Cluster, type ClusterNode } from "../../support/cluster.ts";
+import { Cluster } from "../../support/cluster.ts";
 
-export async function startCluster(
-  program: string,
-  launcherOf: (node: ClusterNode) => readonly string[] = () => [],
-): Promise<Cluster> {
+export async function startCluster(program: string): Promise<Cluster> {
   const cluster = await Cluster.create({
     // The example cluster file may have keys that the old release does not support.
     edit(yaml) {
@@ -20,7 +17,7 @@ export async function startCluster(
   for (const node of cluster.nodes) {
     const options = ["--config", cluster.configPath, "--id", node.id, "--data", node.dataPath];
     execFileSync(process.execPath, [program, "init", ...options], { stdio: "pipe" });
-    node.start({ program: [program], launcher: launcherOf(node) });
+    node.start({ program: [program] });
   }
   for (const node of cluster.nodes) await cluster.ready(node);
   return cluster;

@@ -27,18 +27,10 @@ const numberTurns: readonly Turn[] = [
   ["old", "41", superseded],
 ];
 
-/**
- * Set `remembersKeys` if the cluster's version retains earlier `--once` keys. In that case, the cluster must
- * also retain a key that the old CLI recorded.
- */
-export async function expectSharedJobs(
-  cluster: Cluster,
-  oldProgram: string,
-  remembersKeys: boolean,
-): Promise<void> {
+/** The jobs' locks start with `prefix`, which must be unused. */
+export async function expectSharedJobs(cluster: Cluster, oldProgram: string, prefix: string): Promise<void> {
   const programs = { old: oldProgram, new: currentProgram };
   const environment = { HOLDFAST_ENDPOINTS: cluster.urls.join() };
-  const prefix = remembersKeys ? "job-after" : "job-before";
   const play = async (lock: string, flags: readonly string[], turns: readonly Turn[]): Promise<void> => {
     for (const [build, key, expected] of turns) {
       const args = ["run", `${prefix}/${lock}`, ...flags, key, "--", "echo", "ran"];
@@ -47,7 +39,7 @@ export async function expectSharedJobs(
     }
   };
   await Promise.all([
-    play("once", ["--once"], remembersKeys ? [...keyTurns, ["new", "monday", skipped]] : keyTurns),
+    play("once", ["--once"], [...keyTurns, ["new", "monday", skipped]]),
     play("named", ["--as", prefix, "--once"], keyTurns),
     play("newer", ["--newer"], numberTurns),
   ]);

@@ -18,7 +18,6 @@ interface Shared {
   readonly ledger: Ledger;
   /** Redis keys whose writes were acknowledged. Each key's value equals its name. */
   readonly keys: string[];
-  readonly hasNotes: () => boolean;
 }
 
 export class Workload {
@@ -28,9 +27,9 @@ export class Workload {
   #isStopping = false;
   #failure: unknown;
 
-  /** Starts the clients. `hasNotes` returns whether the cluster accepts notes and `latestNumber` yet. */
-  constructor(api: Api, seed: number, hasNotes: () => boolean) {
-    this.#shared = { api, ledger: new Ledger(), keys: [], hasNotes };
+  /** Starts the clients. */
+  constructor(api: Api, seed: number) {
+    this.#shared = { api, ledger: new Ledger(), keys: [] };
     this.#clients = Array.from(
       { length: clientCount },
       (_, i) => new Client(i, createPrng(seed, `client ${i}`), this.#shared),
@@ -140,7 +139,7 @@ class Client {
 
   #terms(): object {
     const { pick, between, chance } = this.#random;
-    const hasNumber = this.#shared.hasNotes() && chance(0.5);
+    const hasNumber = chance(0.5);
     return {
       waitMs: pick([0, 50, 5_000, 5_000]),
       onDisconnect: "keep",
@@ -161,10 +160,10 @@ class Client {
   }
 
   async #use(sessionId: string, claimId: string, { resources = [], revision }: Body): Promise<void> {
-    const { api, ledger, hasNotes } = this.#shared;
+    const { api, ledger } = this.#shared;
     const { chance } = this.#random;
     const [{ lock, mode, semaphore, permits } = {}] = resources;
-    if (lock !== undefined && mode === "exclusive" && hasNotes() && chance(0.5)) {
+    if (lock !== undefined && mode === "exclusive" && chance(0.5)) {
       await api.send(`POST /v1/claims/${claimId}:note`, { sessionId, lock, note: claimId, seen: revision });
       ledger.notes.set(lock, claimId);
     }
