@@ -209,6 +209,14 @@ export class ZooKeeperClient {
     return client;
   }
 
+  /** Returns a client whose `connect` resumes this session. */
+  static ofSession(id: string, password: Buffer): ZooKeeperClient {
+    const client = new ZooKeeperClient();
+    client.#id = id.split(":").map((half) => int(Number(half)));
+    client.password = password;
+    return client;
+  }
+
   get id(): string {
     return sessionIdIn(new Reader(Buffer.concat(this.#id)));
   }
