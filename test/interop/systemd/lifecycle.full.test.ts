@@ -7,13 +7,12 @@ import { mkdirSync, readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { checkOut, hasCommit } from "../../compat/checkout.ts";
+import { lastRelease as previous } from "../../compat/released/breaks.ts";
 import { releaseFolder } from "../../e2e/packed.ts";
 import { temporaryDirectory } from "../../support/temporary-directory.ts";
 import { until } from "../../support/wait.ts";
 import { archiveName, blocksOf } from "../runbooks.ts";
 import { canBoot, hostNumbers, Machines, succeeds } from "./machines.ts";
-
-const previous = "9fe79396";
 
 describe.skipIf(!canBoot || !hasCommit(previous))("a cluster under systemd", () => {
   const temporary = temporaryDirectory();
@@ -85,9 +84,6 @@ describe.skipIf(!canBoot || !hasCommit(previous))("a cluster under systemd", () 
 
   it("is installed from the previous release", async () => {
     await admin(`tar -I 'gzip -1' -cf ${archiveName}.tar.gz -C old ${archiveName}`);
-    // That release does not take ownership of a data disk.
-    for (const number of hostNumbers)
-      await on(number, "useradd --system holdfast; chown holdfast: /var/lib/holdfast/*");
     await on(
       1,
       String.raw`printf '[Timer]\nRandomizedDelaySec=0\nAccuracySec=1\n' | install -D -m 644 /dev/stdin /run/systemd/system/timer.d/now.conf`,
