@@ -97,19 +97,14 @@ tests:
             exp_annotations:
               summary: "prod: 250% of the memory budget is in use. New claims may soon be rejected. Run `holdfast why`."
               runbook: docs/operations/runbooks.md#holdfastmemoryfills
-  - name: each rejection counts once, over HTTP, over Redis and on a 0.5.0 node
+  - name: the rejections of all limits and nodes add up
     interval: 1m
     input_series:
-      # One per second over HTTP, which both metrics count.
-      - series: holdfast_http_problems_total{job="prod", instance="n1", code="quota"}
-        values: 0+60x15
       - series: holdfast_limit_rejections_total{job="prod", instance="n1", code="quota", limit="sessions"}
         values: 0+60x15
-      # Two per second over Redis.
       - series: holdfast_limit_rejections_total{job="prod", instance="n1", code="quota", limit="claims"}
         values: 0+120x15
-      # Four per second on a 0.5.0 node.
-      - series: holdfast_http_problems_total{job="prod", instance="n2", code="quota"}
+      - series: holdfast_limit_rejections_total{job="prod", instance="n2", code="quota", limit="claims"}
         values: 0+240x15
     alert_rule_test:
       - alertname: HoldfastRefusesForLimits

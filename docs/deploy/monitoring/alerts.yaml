@@ -136,12 +136,7 @@ groups:
           summary: "{{ $labels.job }}: {{ $value | humanizePercentage }} of the memory budget is in use. New claims may soon be rejected. Run `holdfast why`."
           runbook: docs/operations/runbooks.md#holdfastmemoryfills
       - alert: HoldfastRefusesForLimits
-        # Nodes older than 0.6.0 have only the second metric, which omits Redis rejections.
-        expr: >-
-          sum by (job, code) (
-            sum by (job, instance, code) (rate(holdfast_limit_rejections_total[5m]))
-            or sum by (job, instance, code) (rate(holdfast_http_problems_total{code=~"quota|overloaded"}[5m]))
-          ) > 1
+        expr: sum by (job, code) (rate(holdfast_limit_rejections_total[5m])) > 1
         for: 5m
         labels: { severity: warning }
         annotations:
