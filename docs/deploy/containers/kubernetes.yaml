@@ -49,11 +49,6 @@ data:
     security:
       hosts: holdfast
       tls: /etc/holdfast-tls
-  # For the preStop hook, if the image is too old to have /stopz.
-  members: |
-    holdfast-0.holdfast
-    holdfast-1.holdfast
-    holdfast-2.holdfast
   pre-stop.mjs: |
     /**
      * The members' preStop hook: `node pre-stop.mjs HOST [PORT]`, where HOST is this pod's name in the Service. It
@@ -62,7 +57,6 @@ data:
      * A rollout needs this hook, because the StatefulSet controller deletes the highest pod even if a lower one
      * is down, and ignores the disruption budget.
      */
-    import { readFileSync } from "node:fs";
     import http from "node:http";
     import https from "node:https";
     import { setTimeout as sleep } from "node:timers/promises";
@@ -88,19 +82,7 @@ data:
         // The node has not started, or has exited.
         if (typeof status !== "number") return true;
       }
-      return status === 401 || status === 404 ? areOthersReady() : status === 200;
-    }
-
-    /** For images up to release 0.5.0, which have no `/stopz`. The file keeps the members from before a scale-down. */
-    async function areOthersReady() {
-      const members = readFileSync(new URL("members", import.meta.url), "utf8")
-        .trim()
-        .split("\n");
-      // With fewer than three members, every restart interrupts the quorum.
-      if (members.length < 3) return true;
-      const others = members.filter((host) => host !== self);
-      const statuses = await Promise.all(others.map((host) => statusOf(host, "/readyz")));
-      return statuses.filter((status) => status === 200).length > members.length / 2;
+      return status === 200;
     }
 
     /** Returns the HTTP status, or else the error's code. A rollout may be turning TLS on or off. */
@@ -166,7 +148,7 @@ spec:
         sidecar.istio.io/inject: "false"
       annotations:
         # Restarts the pods when the cluster file changes.
-        checksum/config: "8433754947057f5e2cd5140a76389fa184fdb7cb333fd70ba0322529ad2d97aa"
+        checksum/config: "99320b05299ddc891833015c22f2cbf5135ea039ad6497497028b876d30b0e2a"
         config.linkerd.io/opaque-ports: 7400,7410
         linkerd.io/inject: disabled
     spec:

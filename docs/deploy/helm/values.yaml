@@ -49,7 +49,7 @@ resources:
   requests: { cpu: "1", memory: 1Gi }
 # Which memory a member stays within: `requests`, or `limits`, which without a limit is all that the machine can allocate.
 memoryBudget: limits
-# For the pods of backups and hooks. The default requests 100m and 128Mi. A backup needs memory for one copy of the state.
+# For the pods of backups. The default requests 100m and 128Mi. A backup needs memory for one copy of the state.
 auxiliaryResources: {}
 # For the same pods. See "Service meshes" in the manual.
 auxiliaryPodLabels: {}

@@ -88,6 +88,12 @@ describe.skipIf(find("helm") === undefined)("the Helm chart", () => {
     await expect(render(setting)).rejects.toThrow("values don't meet the specifications");
   });
 
+  it.each(["podSecurityContext", "memoryBudget"])("names the remedy if %s is missing", async (key) => {
+    await expect(render(`${key}=null`)).rejects.toThrow(
+      new RegExp(`${key} is missing.*--reset-then-reuse-values`),
+    );
+  });
+
   it("generates the plain manifest", async () => {
     const path = join(root, "docs/deploy/containers/kubernetes.yaml");
     const header =
@@ -200,11 +206,7 @@ describe.skipIf(find("helm") === undefined)("the Helm chart", () => {
 
     const manifest = await plane.shell("helm template all ./all");
 
-    const owners = [
-      objectIn(manifest, "StatefulSet"),
-      objectIn(manifest, "Job"),
-      objectIn(manifest, "CronJob").spec.jobTemplate,
-    ];
+    const owners = [objectIn(manifest, "StatefulSet"), objectIn(manifest, "CronJob").spec.jobTemplate];
     for (const { spec } of [objectIn(manifest, "Pod"), ...owners.map((owner) => owner.spec.template)]) {
       expect(Object.keys(spec.containers[0].resources.requests)).toEqual(["cpu", "memory"]);
       expect(Object.keys(spec.securityContext)).toEqual(["runAsNonRoot", "seccompProfile"]);
@@ -363,21 +365,12 @@ describe.skipIf(!hasControlPlane)("with a Kubernetes API server", () => {
     ).rejects.toThrow("PodSecurity");
   });
 
-  it("accepts the guard's job", async () => {
-    writeParent("guarded", copyChart);
+  const uidOf = async (name: string): Promise<string> =>
+    (await plane.get<Pod>(`statefulset ${name}`)).metadata.uid;
 
-    const applied = await plane.shell(
-      "helm template guarded ./guarded | kubectl apply --dry-run=server --validate=strict --warnings-as-errors -f -",
-    );
-
-    expect(applied).toContain("job.batch/guarded-holdfast-name-check created");
-  });
-
-  describe.skipIf(!hasReleasedChart)("a release of chart 0.3.0", () => {
-    const uidOf = async (name: string): Promise<string> =>
-      (await plane.get<Pod>(`statefulset ${name}`)).metadata.uid;
-
-    it("upgrades in place, and --reuse-values gives the defaults of the new values", async () => {
+  it.skipIf(!hasReleasedChart)(
+    "upgrades the last release in place, with the same result for --reuse-values",
+    async () => {
       extractReleasedChart(at("released"));
       await plane.shell("helm install old ./released");
       const uid = await uidOf("old");
@@ -386,32 +379,20 @@ describe.skipIf(!hasControlPlane)("with a Kubernetes API server", () => {
 
       const reused = await upgrade("--reuse-values");
 
-      expect(reused).toContain("preStop");
+      expect(reused).toContain("kind: CronJob");
       expect(await upgrade("--reset-values")).toBe(reused);
       expect(await uidOf("old")).toBe(uid);
-    });
+    },
+  );
 
-    it("rejects the upgrade while a pod is down", async () => {
-      extractReleasedChart(at("degraded"));
-      await plane.shell(`helm install degraded ./degraded
-        kubectl patch statefulset degraded --subresource status -p '{"status":{"replicas":3,"readyReplicas":2}}'`);
+  it("keeps the name of a dependency that was installed under its parent's name", async () => {
+    writeParent("shop", copyChart);
+    await plane.shell("helm install shop ./shop --set holdfast.fullnameOverride=shop");
+    const uid = await uidOf("shop");
 
-      await expect(plane.shell(`helm upgrade degraded ${chart}`)).rejects.toThrow(
-        "Only 2 of 3 pods are ready",
-      );
-    });
+    await plane.shell("helm upgrade shop ./shop --reset-values");
 
-    it("keeps its parent's name as a dependency", async () => {
-      writeParent("shop", extractReleasedChart);
-      await plane.shell("helm install shop ./shop");
-      const uid = await uidOf("shop");
-      writeParent("shop", copyChart);
-
-      const manifest = await plane.shell("helm upgrade shop ./shop >&2; helm get manifest shop");
-
-      expect(manifest).toContain("preStop");
-      expect(await uidOf("shop")).toBe(uid);
-    });
+    expect(await uidOf("shop")).toBe(uid);
   });
 
   it("secures a running cluster one pod at a time, using the commands from the manual", async () => {

@@ -1,9 +1,11 @@
 /** Runs a real Kubernetes API server on loopback, and Helm and kubectl against it. */
-import { execFileSync, spawnSync } from "node:child_process";
+import { execFileSync } from "node:child_process";
 import { generateKeyPairSync } from "node:crypto";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { startFile } from "../../cli/process.ts";
+import { hasCommit } from "../../compat/checkout.ts";
+import { lastRelease } from "../../compat/released/breaks.ts";
 import { blocksIn, readManual } from "../../support/manual.ts";
 import { freePorts } from "../../support/ports.ts";
 import { root } from "../../support/root.ts";
@@ -15,16 +17,12 @@ export const chart = join(root, "docs/deploy/helm");
 
 export const hasControlPlane = (["helm", "etcd", "kube-apiserver", "kubectl"] as const).every(find);
 
-/** Release 0.3.0, the first with a chart. */
-const releasedCommit = "0810776a";
+export const hasReleasedChart = hasCommit(lastRelease);
 
-export const hasReleasedChart =
-  spawnSync("git", ["cat-file", "-e", `${releasedCommit}^{commit}`], { cwd: root }).status === 0;
-
-/** Writes the chart of a release, by default 0.3.0, into a new directory. */
-export function extractReleasedChart(to: string, commit = releasedCommit): void {
+/** Writes the chart of the last release into a new directory. */
+export function extractReleasedChart(to: string): void {
   mkdirSync(to, { recursive: true });
-  const input = execFileSync("git", ["archive", `${commit}:docs/deploy/helm`], { cwd: root });
+  const input = execFileSync("git", ["archive", `${lastRelease}:docs/deploy/helm`], { cwd: root });
   execFileSync("tar", ["-x", "-C", to], { input });
 }
 

@@ -10,6 +10,7 @@ import { parse, stringify } from "yaml";
 import { present } from "../../../src/base/assert.ts";
 import { buildRelease } from "../../compat/build-release.ts";
 import { hasCommit } from "../../compat/checkout.ts";
+import { lastRelease } from "../../compat/released/breaks.ts";
 import { releaseFolder } from "../../e2e/packed.ts";
 import { freePorts } from "../../support/ports.ts";
 import { root } from "../../support/root.ts";
@@ -20,12 +21,10 @@ import type { DataObject, Pod } from "./objects.ts";
 import { clusterSkipReason, isClusterGiven, namespace, RealCluster, registry } from "./real-cluster.ts";
 import { cronJob, holderPods, languages } from "./workloads.ts";
 
-/** Release 0.5.0. */
-const previousCommit = "f73ec4b8";
 const { version } = JSON.parse(readFileSync(join(root, "package.json"), "utf8"));
 const repository = `${registry}/owner/holdfast`;
 const skipReason =
-  isClusterGiven || hasCommit(previousCommit) ? clusterSkipReason() : "it needs the git history";
+  isClusterGiven || hasCommit(lastRelease) ? clusterSkipReason() : "it needs the git history";
 
 /** The members share one small machine. */
 const values = {
@@ -118,7 +117,7 @@ describe.skipIf(skipReason)(`the chart under a real kubelet${skipReason ? ` (${s
   beforeAll(async () => {
     temporary = temporaryDirectory();
     cluster = new RealCluster(temporary.path);
-    const [release, previous] = [releaseFolder(temporary.path), buildRelease(previousCommit)];
+    const [release, previous] = [releaseFolder(temporary.path), buildRelease(lastRelease)];
     await cluster.start();
     await cluster.pushImages(release, previous);
   }, 1_800_000);
@@ -136,12 +135,10 @@ describe.skipIf(skipReason)(`the chart under a real kubelet${skipReason ? ` (${s
     temporary.remove();
   });
 
-  it("installs release 0.5.0, on whose image the current preStop hook works too", async () => {
-    extractReleasedChart(at("released"), previousCommit);
-    await install(`./released --set image=${registry}/previous`);
+  it("installs the last release", async () => {
+    extractReleasedChart(at("released"));
 
-    await shell(`kubectl exec -i holdfast-0 -- sh -ec 'cd /tmp; cat > hook.mjs; cp /etc/holdfast/members .
-      timeout 120 /opt/holdfast/runtime/node hook.mjs holdfast-0.holdfast' < ${chart}/files/pre-stop.mjs`);
+    await install(`./released --set image=${registry}/previous`);
   });
 
   describe("without disturbing four libraries' holders or a CronJob,", () => {

@@ -5,7 +5,6 @@
  * A rollout needs this hook, because the StatefulSet controller deletes the highest pod even if a lower one
  * is down, and ignores the disruption budget.
  */
-import { readFileSync } from "node:fs";
 import http from "node:http";
 import https from "node:https";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -31,19 +30,7 @@ async function canStop() {
     // The node has not started, or has exited.
     if (typeof status !== "number") return true;
   }
-  return status === 401 || status === 404 ? areOthersReady() : status === 200;
-}
-
-/** For images up to release 0.5.0, which have no `/stopz`. The file keeps the members from before a scale-down. */
-async function areOthersReady() {
-  const members = readFileSync(new URL("members", import.meta.url), "utf8")
-    .trim()
-    .split("\n");
-  // With fewer than three members, every restart interrupts the quorum.
-  if (members.length < 3) return true;
-  const others = members.filter((host) => host !== self);
-  const statuses = await Promise.all(others.map((host) => statusOf(host, "/readyz")));
-  return statuses.filter((status) => status === 200).length > members.length / 2;
+  return status === 200;
 }
 
 /** Returns the HTTP status, or else the error's code. A rollout may be turning TLS on or off. */

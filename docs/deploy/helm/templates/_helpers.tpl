@@ -1,6 +1,6 @@
 {{- /*
-`helm upgrade --reuse-values` does not read the new values.yaml, so the templates must work with the values of release 0.3.0
-alone. That is why they repeat the defaults of later keys.
+`helm upgrade --reuse-values` does not read the new values.yaml, so the templates must work with the values of chart 0.8.0
+alone. A key that was added since then needs its default in the template too.
 */}}
 
 {{- /*
@@ -22,11 +22,6 @@ dependency that release 0.3.0 installed under its parent's name keeps that name.
 {{- range dig "spec" "template" "spec" "containers" list $installed }}
 {{- if eq .name "holdfast" }}true{{ end }}
 {{- end }}
-{{- end }}
-
-{{- /* Not empty if chart 0.3.0 used another name for the same values. */}}
-{{- define "holdfast.mayBeRenamed" }}
-{{- if and (not .Values.fullnameOverride) (ne (include "holdfast.name" .) .Release.Name) }}true{{ end }}
 {{- end }}
 
 {{- /* The name of the Service for clients. */}}
@@ -59,12 +54,12 @@ metadata:
     {{- include "holdfast.labels" . | nindent 4 }}
 {{- end }}
 
-{{- /* The metadata of a pod that runs no member. Takes the root context, and the pod's own labels and annotations. */}}
+{{- /* The metadata of a pod that runs no member. Takes the root context and the pod's own labels. */}}
 {{- define "holdfast.auxiliaryMetadata" -}}
 {{- $root := index . 0 -}}
 {{- $mesh := include "holdfast.meshOptOut" $root | fromYaml -}}
 labels: {{ merge (index . 1) ($root.Values.auxiliaryPodLabels | default dict) ($mesh.labels | default dict) | toJson }}
-{{- with merge (index . 2) ($root.Values.auxiliaryPodAnnotations | default dict) ($mesh.annotations | default dict) }}
+{{- with merge dict ($root.Values.auxiliaryPodAnnotations | default dict) ($mesh.annotations | default dict) }}
 annotations: {{ toJson . }}
 {{- end }}
 {{- end }}
@@ -98,11 +93,10 @@ annotations: { linkerd.io/inject: disabled }
 
 {{- /* The fields that all pods share. */}}
 {{- define "holdfast.pod" -}}
-{{- $context := dict "runAsUser" 1000 "runAsGroup" 1000 "fsGroup" 1000 "runAsNonRoot" true "seccompProfile" (dict "type" "RuntimeDefault") -}}
 automountServiceAccountToken: false
 # Service links would define HOLDFAST_* variables.
 enableServiceLinks: false
-{{- $context = .Values.podSecurityContext | default $context }}
+{{- $context := .Values.podSecurityContext }}
 {{- if .Values.openShift }}{{ $context = omit $context "runAsUser" "runAsGroup" "fsGroup" }}{{ end }}
 securityContext: {{ toJson $context }}
 {{- range $key, $value := pick .Values "imagePullSecrets" "serviceAccountName" "priorityClassName" "nodeSelector" "tolerations" }}
@@ -114,10 +108,9 @@ securityContext: {{ toJson $context }}
 
 {{- /* The fields that all containers share. */}}
 {{- define "holdfast.container" -}}
-{{- $context := dict "allowPrivilegeEscalation" false "readOnlyRootFilesystem" true "capabilities" (dict "drop" (list "ALL")) -}}
 image: {{ .Values.image | quote }}
 imagePullPolicy: {{ .Values.imagePullPolicy }}
-securityContext: {{ .Values.securityContext | default $context | toJson }}
+securityContext: {{ toJson .Values.securityContext }}
 {{- end }}
 
 {{- /* The same, for the containers that run no member. */}}
@@ -129,5 +122,5 @@ resources: {{ .Values.auxiliaryResources | default (dict "requests" (dict "cpu" 
 {{- /* A projected volume's source for the trust bundle. Takes the bundle's values and the file's path. */}}
 {{- define "holdfast.trustBundle" }}
 {{- $bundle := index . 0 -}}
-configMap: { name: {{ quote $bundle.configMap }}, items: [{ key: {{ $bundle.key | default "ca.crt" | quote }}, path: {{ index . 1 }} }] }
+configMap: { name: {{ quote $bundle.configMap }}, items: [{ key: {{ quote $bundle.key }}, path: {{ index . 1 }} }] }
 {{- end }}

@@ -4,7 +4,7 @@ apiVersion: v1
 kind: Pod
 metadata:
   name: {{ include "holdfast.name" . }}-backup-reader
-  {{- include "holdfast.auxiliaryMetadata" (list . (include "holdfast.labels" . | fromYaml) dict) | nindent 2 }}
+  {{- include "holdfast.auxiliaryMetadata" (list . (include "holdfast.labels" . | fromYaml)) | nindent 2 }}
 spec:
   {{- include "holdfast.pod" . | nindent 2 }}
   terminationGracePeriodSeconds: 1

@@ -8,8 +8,8 @@ metadata:
   labels:
     {{- include "holdfast.labels" . | nindent 4 }}
 spec:
-  schedule: {{ .Values.backup.schedule | default "17 3 * * *" | quote }}
-  suspend: {{ .Values.maintenance | default false }}
+  schedule: {{ quote .Values.backup.schedule }}
+  suspend: {{ .Values.maintenance }}
   concurrencyPolicy: Forbid
   jobTemplate:
     spec:
@@ -18,14 +18,14 @@ spec:
       template:
         metadata:
           {{- $labels := set (include "holdfast.labels" . | fromYaml) "app" (printf "%s-backup" $name) }}
-          {{- include "holdfast.auxiliaryMetadata" (list . $labels dict) | nindent 10 }}
+          {{- include "holdfast.auxiliaryMetadata" (list . $labels) | nindent 10 }}
         spec:
           {{- include "holdfast.pod" . | nindent 10 }}
           restartPolicy: Never
           containers:
             - name: backup
               {{- include "holdfast.auxiliaryContainer" . | nindent 14 }}
-              command: [holdfast, cluster, backup, /backups, --keep, "{{ .Values.backup.keep | default 14 }}", --timeout, 2m]
+              command: [holdfast, cluster, backup, /backups, --keep, "{{ .Values.backup.keep }}", --timeout, 2m]
               env:
                 - { name: HOLDFAST_ENDPOINTS, value: {{ include "holdfast.endpoints" . | quote }} }
                 {{- if $hasTls }}

@@ -20,15 +20,7 @@ data:
     # All IPv4 and IPv6 addresses. A pod keeps its name across restarts, but not its address.
     listen: { http: "[::]:7400", peer: "[::]:7410" }
     {{- set (omit $config "security") "security" $security | toYaml | nindent 4 }}
-  # For the preStop hook, if the image is too old to have /stopz.
-  members: |
-    {{- range $ids }}
-    {{ . }}.{{ $name }}
-    {{- end }}
   pre-stop.mjs: |
     {{- range splitList "\n" (.Files.Get "files/pre-stop.mjs" | trim) }}
 {{ if . }}    {{ . }}{{ end }}
     {{- end }}
-  {{- if include "holdfast.mayBeRenamed" . }}
-  name-check.mjs: {{ .Files.Get "files/name-check.mjs" | toJson }}
-  {{- end }}

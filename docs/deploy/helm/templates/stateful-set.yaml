@@ -42,7 +42,7 @@ spec:
           whenUnsatisfiable: ScheduleAnyway
           labelSelector: { matchLabels: { app: {{ $name }} } }
       {{- end }}
-      terminationGracePeriodSeconds: {{ if .Values.maintenance }}1{{ else }}{{ .Values.terminationGracePeriodSeconds | default 86400 | int }}{{ end }}
+      terminationGracePeriodSeconds: {{ if .Values.maintenance }}1{{ else }}{{ int .Values.terminationGracePeriodSeconds }}{{ end }}
       containers:
         - name: holdfast
           {{- include "holdfast.container" . | nindent 10 }}
@@ -58,9 +58,6 @@ spec:
               {{- end }}
               # A kernel without IPv6 cannot bind [::].
               [ -e /proc/net/if_inet6 ] || export HOLDFAST_LISTEN_HTTP=0.0.0.0:7400 HOLDFAST_LISTEN_PEER=0.0.0.0:7410
-              {{- if include "holdfast.mayBeRenamed" . }}
-              [ -e "$HOLDFAST_DATA/identity.json" ] || PATH=/opt/holdfast/runtime:$PATH node /etc/holdfast/name-check.mjs {{ .Release.Name }} {{ $name }} || exit
-              {{- end }}
               run_node -o json
               status=$?
               [ $status = 72 ] || exit $status
@@ -75,7 +72,7 @@ spec:
           readinessProbe:
             httpGet: { path: /readyz, port: http, scheme: HTTP }
             # Up to Kubernetes 1.33, a rollout of parallel pods ignores the StatefulSet's own minReadySeconds.
-            initialDelaySeconds: {{ hasKey .Values "minReadySeconds" | ternary .Values.minReadySeconds 30 | int }}
+            initialDelaySeconds: {{ int .Values.minReadySeconds }}
             periodSeconds: 2
             timeoutSeconds: 5
           startupProbe:
@@ -96,7 +93,7 @@ spec:
           env:
             - { name: HOLDFAST_ID, valueFrom: { fieldRef: { fieldPath: metadata.name } } }
             {{- if not ((.Values.config).node).memoryBytes }}
-            - { name: HOLDFAST_NODE_MEMORY_BYTES, valueFrom: { resourceFieldRef: { resource: {{ .Values.memoryBudget | default "limits" }}.memory, divisor: "1" } } }
+            - { name: HOLDFAST_NODE_MEMORY_BYTES, valueFrom: { resourceFieldRef: { resource: {{ .Values.memoryBudget }}.memory, divisor: "1" } } }
             {{- end }}
             # For commands run with kubectl exec. The pod's own node comes first.
             - { name: HOLDFAST_ENDPOINTS, value: "{{ ternary "https" "http" $hasTls }}://$(HOLDFAST_ID).{{ include "holdfast.service" . }}:7400,{{ include "holdfast.endpoints" . }}" }
