@@ -10,7 +10,7 @@ import { type CliResult, endAll, type RunningProcess, run, startFile } from "../
 import { recipeFiles } from "../e2e/recipe-files.ts";
 import { Cluster } from "../support/cluster.ts";
 import { freePorts } from "../support/ports.ts";
-import { root } from "../support/root.ts";
+import { program as holdfastProgram } from "../support/root.ts";
 import { until } from "../support/wait.ts";
 import { find } from "./programs.ts";
 
@@ -49,7 +49,7 @@ const access = (): Readonly<Record<string, string>> => ({ HOLDFAST_ENDPOINTS: cl
 const stateFile = (): string => join(folder, "states", `${state}.tfstate`);
 
 async function startBridge(): Promise<void> {
-  const args = [join(root, "docs/bridges/opentofu.mjs"), "states", String(port)];
+  const args = [holdfastProgram, "bridge", "opentofu", "states", "--port", String(port)];
   bridge = startFile(process.execPath, args, { cwd: folder, environment: access() });
   await bridge.waitForOutput("stdout", /serving/);
 }
