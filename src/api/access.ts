@@ -10,7 +10,6 @@ export const rankedRoles = ["none", "monitor", "read", "acquire", "operate", "ad
 
 /**
  * `backup` grants the `monitor` role plus permission to take backups. Only `admin` also has that permission.
- * Releases before 0.3.0 do not recognize `backup` and grant no permissions for it.
  */
 export const roles = [...rankedRoles, "backup"] as const;
 

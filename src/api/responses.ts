@@ -53,25 +53,20 @@ function listOf<const Item extends Schema>(items: Item) {
   return { type: "array", items } as const;
 }
 
-/**
- * Builds an object schema from `required` and `optional` fields. The fields in `newer` are also optional,
- * because older releases do not send them.
- */
+/** Builds an object schema from `required` and `optional` fields. */
 function shape<
   const RequiredFields extends SchemaFields,
   const OptionalFields extends SchemaFields = Record<never, Schema>,
-  const NewerFields extends SchemaFields = Record<never, Schema>,
 >(
   required: RequiredFields,
   optional?: OptionalFields,
-  newer?: NewerFields,
 ): {
   readonly type: "object";
-  readonly properties: RequiredFields & OptionalFields & NewerFields;
+  readonly properties: RequiredFields & OptionalFields;
   readonly required: readonly (keyof RequiredFields & string)[];
 } {
-  const properties = { ...required, ...optional, ...newer } as RequiredFields & OptionalFields & NewerFields;
-  return { type: "object", properties, required: Object.keys({ ...required, ...newer }) };
+  const properties = { ...required, ...optional } as RequiredFields & OptionalFields;
+  return { type: "object", properties, required: Object.keys(required) };
 }
 
 function page<const Name extends string>(item: Name) {
@@ -143,21 +138,16 @@ const blockedOn = {
     "The other resources that the first waiter requests and cannot be granted yet. One empty object stands for all that the caller may not read. Absent in lists, and if there are none.",
 } as const;
 const holderLease = {
-  ...shape(
-    {
-      ttlMs: count,
-      expiresInMs: count,
-      named: { type: "boolean", description: "True for a named holder." },
+  ...shape({
+    ttlMs: count,
+    expiresInMs: count,
+    named: { type: "boolean", description: "True for a named holder." },
+    renewed: {
+      type: "boolean",
+      description:
+        "True if the session was opened or renewed under the current leader. Cluster time stands still without a leader, so an earlier renewal may be older than it seems.",
     },
-    {},
-    {
-      renewed: {
-        type: "boolean",
-        description:
-          "True if the session was opened or renewed under the current leader. Cluster time stands still without a leader, so an earlier renewal may be older than it seems.",
-      },
-    },
-  ),
+  }),
   description: "The lease of the claim's session. Absent in lists, and for a Redis key.",
 } as const;
 const waitedMs = {
@@ -290,20 +280,22 @@ export const responseSchemas = {
     { claimId: text, reason: text, revision },
     { names: listOf(text), note: { ...text, description: "The operator's reason for ending the hold." } },
   ),
-  KeepAlive: shape(
-    { sessionRef, ...lease, clusterTimeMs: count, revision, ended, revokes },
-    {},
-    {
-      configurationIndex: {
-        ...count,
-        description: "The cluster's `configuration.index`. When it changes, fetch the members again.",
-      },
-      keepAliveNodes: {
-        ...count,
-        description: "The number of nodes to rotate keepalives over: 3, or 1 if connections are scarce.",
-      },
+  KeepAlive: shape({
+    sessionRef,
+    ...lease,
+    clusterTimeMs: count,
+    revision,
+    ended,
+    revokes,
+    configurationIndex: {
+      ...count,
+      description: "The cluster's `configuration.index`. When it changes, fetch the members again.",
     },
-  ),
+    keepAliveNodes: {
+      ...count,
+      description: "The number of nodes to rotate keepalives over: 3, or 1 if connections are scarce.",
+    },
+  }),
   Sessions: page("Session"),
   SessionClaims: shape(
     { sessionRef, revision, claims: listOf(ref("Claim")) },
@@ -630,7 +622,7 @@ export const responseSchemas = {
       leaving: { type: "boolean", description: "The membership change in progress removes this member." },
       release: {
         ...text,
-        description: "The member's Holdfast version. Absent if it is disconnected, or runs 0.7.0 or older.",
+        description: "The member's Holdfast version. Absent if it is disconnected.",
       },
       match: count,
       lagEntries: count,
@@ -669,18 +661,16 @@ export const responseSchemas = {
       waited: inUse,
       clusterTimeMs: count,
       revision,
+      closed: {
+        ...inUse,
+        description:
+          "Resources that are not held but are unavailable, because the previous holder may still be active.",
+      },
     },
     {
       more: {
         type: "boolean",
         description: "A list was truncated to fewer than `limit` entries to keep the response small.",
-      },
-    },
-    {
-      closed: {
-        ...inUse,
-        description:
-          "Resources that are not held but are unavailable, because the previous holder may still be active.",
       },
     },
   ),
@@ -860,7 +850,7 @@ export const responseSchemas = {
       runningSince: wallTime,
       running: {
         ...listOf(ref("RunningAttempt")),
-        description: "The latest attempts in progress, newest first. Those of 0.5.0's clients are left out.",
+        description: "The latest attempts in progress, newest first.",
       },
       schedule: ref("JobSchedule"),
     },
@@ -949,6 +939,12 @@ export const responseSchemas = {
       grants,
       createdAt: wallTime,
       revision,
+      sessionsMax: { ...count, description: "Maximum number of live sessions for this token." },
+      claimsMax: { ...count, description: "Maximum number of live claims for this token." },
+      counts: {
+        ...shape({ sessions: count, claims: count }),
+        description: "Current usage. `claims` includes ended claims whose resources are still unavailable.",
+      },
     },
     {
       expiresAt: wallTime,
@@ -957,14 +953,6 @@ export const responseSchemas = {
         description: "The previous secret is also accepted until this time.",
       },
       token: { type: "string", description: "The secret. Returned only by the request that generates it." },
-    },
-    {
-      sessionsMax: { ...count, description: "Maximum number of live sessions for this token." },
-      claimsMax: { ...count, description: "Maximum number of live claims for this token." },
-      counts: {
-        ...shape({ sessions: count, claims: count }),
-        description: "Current usage. `claims` includes ended claims whose resources are still unavailable.",
-      },
     },
   ),
   DeletedToken: shape({ name: text, state: literal("deleted"), revision }),

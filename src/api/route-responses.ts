@@ -145,11 +145,6 @@ export const routeResponses: Readonly<Record<RouteId, RouteResponses>> = {
     ],
     by: "write",
   },
-  "start-job": {
-    ok: { 200: "Job" },
-    codes: [...sessionCodes, "not-holder", "claim-ended", "claim-lost", "config-conflict", "quota"],
-    by: "write",
-  },
   "report-job": {
     ok: { 200: "HeldClaim" },
     codes: [...sessionCodes, "not-holder", "claim-ended", "claim-lost", "config-conflict", "quota"],

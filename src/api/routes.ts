@@ -51,7 +51,6 @@ import {
   settingsBody,
   shrinkBody,
   startAttemptBody,
-  startJobBody,
   transferLeadershipBody,
 } from "./schemas.ts";
 
@@ -409,16 +408,6 @@ export const routes = {
     query: noQuery,
     body: startAttemptBody,
     summary: "Start an attempt under a hold, and learn whether its job is due",
-  },
-  "start-job": {
-    method: "POST",
-    needs: "acquire",
-    admission: commandClasses["start-job"],
-    path: "/v1/claims/{id}",
-    verb: "start-job",
-    query: noQuery,
-    body: startJobBody,
-    summary: "Make a held lock a monitored job, and start an attempt without an ID",
   },
   "report-job": {
     method: "POST",

@@ -113,9 +113,8 @@ const reportFields = {
   jobKey: { type: "string", description: "The key of a job that runs once. The history keeps its start." },
   exitCode: {
     type: "integer",
-    minimum: 0,
-    maximum: 255,
-    description: "Exit code of the command that ran under the hold, for the history.",
+    description:
+      "Exit code of the command that ran under the hold, for the history. Ignored unless 0 to 255.",
   },
   error: {
     type: "string",
@@ -223,10 +222,6 @@ export const startAttemptBody = object(
   },
   ["attemptId"],
 );
-
-export const startJobBody = object({ sessionId: presentedSessionId, overdueAfterMs, step }, [
-  "overdueAfterMs",
-]);
 
 export const closeSessionBody = object({
   sessionId: presentedSessionId,

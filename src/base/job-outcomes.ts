@@ -32,7 +32,7 @@ export interface HoldEnd {
   readonly exitCode?: number | undefined;
 }
 
-/** Classifies a finished hold. Releases before 0.5.0 report only an exit code. */
+/** Classifies a finished hold. A release may report only an exit code. */
 export function verdictOf({ reason, outcome, exitCode = 0 }: HoldEnd): "lost" | "failed" | "clean" {
   if (outcome === "lost" || !cleanEnds.has(reason)) return "lost";
   return isUnsuccessful(outcome) || (outcome === undefined && exitCode !== 0) ? "failed" : "clean";

@@ -82,21 +82,12 @@ export function isMemberProblem(code: string): code is MemberProblem {
 /** Load follows the leadership, so moving it away from a busy leader would only add elections. */
 const rankedCodes = memberProblemCodes.filter((code) => code !== "cpu-short");
 
-/** Release 0.7.0 ranks low memory as worse than a wrong clock. */
-const formerRankedCodes: readonly MemberProblem[] = [
-  ...rankedCodes.filter((code) => code !== "clock-offset"),
-  "clock-offset",
-];
-
 /**
  * Returns a member's fitness to lead: 0 if it is fit, and higher if it is worse. Each problem is one bit, so two
  * members are ordered by the worst problem that they do not share.
  */
-export function rankFor(problems: readonly MemberProblem[], isClockFirst = true): number {
-  return (isClockFirst ? rankedCodes : formerRankedCodes).reduce(
-    (rank, code) => 2 * rank + Number(problems.includes(code)),
-    0,
-  );
+export function rankFor(problems: readonly MemberProblem[]): number {
+  return rankedCodes.reduce((rank, code) => 2 * rank + Number(problems.includes(code)), 0);
 }
 
 /** Returns the problem and its remedy, as two or three sentences for an operator. */

@@ -1,7 +1,6 @@
 /** Converts an API error response into a command failure: a human-readable message and an exit code. */
 
 import { formatDuration } from "../base/duration.ts";
-import { olderLeader } from "../clients/typescript/protocol/index.ts";
 import {
   type ApiResponse,
   fieldErrorsOf,
@@ -23,8 +22,7 @@ export function apiFailure(response: ApiResponse, nameOf: FieldName = flagOf): C
   const { status, text } = response;
   const body = parseProblem(response.body);
   const unknown = unknownFieldOf(body);
-  if (unknown !== undefined)
-    return apiFailure(olderLeader(response, `does not support \`${nameOf(unknown)}\``));
+  if (unknown !== undefined) return apiFailure(unsupportedField(response, nameOf(unknown)));
   const code = typeof body.code === "string" ? body.code : `http-${status}`;
   const fields = invalidFields(body, nameOf);
   const first =
@@ -33,6 +31,13 @@ export function apiFailure(response: ApiResponse, nameOf: FieldName = flagOf): C
     .join("\n")
     .trimEnd();
   return new CliError({ exitCode: exitCodeFor(status, code), code, detail, body: text });
+}
+
+/** Converts the rejection of a field that the leader does not know into the error for an unfinished upgrade. */
+function unsupportedField(response: ApiResponse, name: string): ApiResponse {
+  const detail = `Nothing was changed: the leader runs an older release of Holdfast, which does not support \`${name}\`.`;
+  const body = { ...response.body, code: "config-conflict", reason: "version", detail, errors: undefined };
+  return { status: 409, body, text: JSON.stringify(body) };
 }
 
 /** The flags that correspond directly to a request field. */

@@ -13,7 +13,6 @@ import {
   endClaim,
   type Hold,
 } from "../clients/typescript/acquire/index.ts";
-import { sendWithFallback } from "../clients/typescript/protocol/index.ts";
 import type { ClientSession } from "../clients/typescript/session/index.ts";
 import { sleep } from "../clients/typescript/transport/index.ts";
 import {
@@ -22,6 +21,8 @@ import {
   NotAcquiredError,
   type PartialProblem,
   parseProblem,
+  problemOf,
+  unknownFieldOf,
 } from "../clients/typescript/values/index.ts";
 import { apiFailure } from "./api-failure.ts";
 import { CliError, exitCodes } from "./exit-codes.ts";
@@ -144,14 +145,11 @@ async function sendDecisive(client: HttpClient, request: ApiRequest): Promise<Ap
   return response;
 }
 
-function sendAsStandby(client: HttpClient, request: ApiRequest): Promise<ApiResponse> {
-  // A node before 0.9.0 rejects `schedule`, and one before 0.5.0 `standby` too.
-  const omissions = request.method === "POST" ? [{}, { standby: undefined }] : [];
-  const older = omissions.map((more) => ({
-    ...request,
-    body: { ...request.body, schedule: undefined, ...more },
-  }));
-  return sendWithFallback((each) => sendDecisive(client, each), request, ...older);
+/** A node of 0.8.0 rejects `schedule`, before the request has any effect. */
+async function sendAsStandby(client: HttpClient, request: ApiRequest): Promise<ApiResponse> {
+  const response = await sendDecisive(client, request);
+  if (unknownFieldOf(problemOf(response)) !== "/schedule") return response;
+  return sendDecisive(client, { ...request, body: { ...request.body, schedule: undefined } });
 }
 
 function checkLive(session: ClientSession): ClientSession {

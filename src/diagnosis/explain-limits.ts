@@ -43,24 +43,10 @@ function isNearlyFull({ used, max }: Pick<LimitUse, "used" | "max">): boolean {
   return max > 0 && used > nearlyFull * max;
 }
 
-function quotasOf(cluster: ClusterView): readonly QuotaView[] {
-  const { memory, quotas = quotasOfOlderNode(cluster) } = cluster;
+function quotasOf({ memory, quotas = [] }: ClusterView): readonly QuotaView[] {
   if (memory === undefined) return quotas;
   const consumers = memory.consumers.map(({ name, bytes }) => ({ name, used: bytes }));
   return [{ limit: "memory", used: memory.usedBytes, max: memory.usedBytesMax, consumers }, ...quotas];
-}
-
-/** A node before 0.8.0 ranks no quota's consumers, and its counts of claims leave out the delays. */
-function quotasOfOlderNode({ counts, settings = {}, memory }: ClusterView): readonly QuotaView[] {
-  const quota = (limit: string, used = 0, max = settings[limit]): QuotaView | undefined =>
-    max === undefined ? undefined : { limit, used, max };
-  return those(
-    quota("sessions", counts.sessions),
-    quota("claims", counts.claimsHeld + counts.claimsWaiting + (counts.notes ?? 0)),
-    quota("noteBytes", counts.noteBytes, counts.noteBytesMax),
-    quota("metadata", memory?.textLength, memory?.textLengthMax),
-    quota("semaphores", counts.semaphores),
-  );
 }
 
 /** `HoldfastMemoryFills` counts the retained records in full, whereas the budget caps their part. */

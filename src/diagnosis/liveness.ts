@@ -29,7 +29,7 @@ export function livenessOf(holder: Leased): Liveness {
   const silentMs = lease.ttlMs - lease.expiresInMs;
   if (lease.named && silentMs > recentMs) return "idle";
   if (isRenewalOverdue(holder)) return "silent";
-  return silentMs <= recentMs && lease.renewed === true ? "alive" : "unknown";
+  return silentMs <= recentMs && lease.renewed ? "alive" : "unknown";
 }
 
 export function isRenewalOverdue({ lease }: Leased): boolean {
@@ -43,16 +43,15 @@ export function mayBeGone(holder: HolderView): boolean {
 export function describeLiveness(holder: HolderView): string | undefined {
   if (holder.lease === undefined) return undefined;
   const { ttlMs, expiresInMs, renewed } = holder.lease;
-  const silence = `${renewed === false ? "at least " : ""}${duration(ttlMs - expiresInMs)}`;
+  const silence = `${renewed ? "" : "at least "}${duration(ttlMs - expiresInMs)}`;
   const expiry = `The lease expires in ${duration(expiresInMs)}.`;
   return {
     alive: `The holder is alive: it renewed its lease ${silence} ago.`,
     idle: `This named holder has not renewed its lease for ${silence}. It may be working or between two steps, or its pipeline may have died. ${expiry}`,
     silent: `The holder has not renewed its lease for ${silence}, and may have died. ${expiry}`,
-    unknown:
-      renewed === false
-        ? `The holder has not renewed its lease since the current leader was elected. ${expiry}`
-        : `The holder last renewed its lease ${renewed ? "" : "at least "}${silence} ago. ${expiry}`,
+    unknown: renewed
+      ? `The holder last renewed its lease ${silence} ago. ${expiry}`
+      : `The holder has not renewed its lease since the current leader was elected. ${expiry}`,
   }[livenessOf(holder)];
 }
 

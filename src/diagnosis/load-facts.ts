@@ -15,7 +15,7 @@ import {
 import { counted } from "./format.ts";
 import { hasLeaderContact } from "./health.ts";
 
-/** Resolves with the response's body, or with undefined if there is no such object or route. */
+/** Resolves with the response's body, or with undefined if there is no such object. */
 export type ReadView = <View extends object>(
   path: string,
   query?: Readonly<Record<string, string>>,

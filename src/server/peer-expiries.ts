@@ -1,7 +1,7 @@
 /** Remembers when each other member's first certificate expires, which may be its CA or its `http.crt`. */
 import type { PeerStatus } from "./transport/contract.ts";
 
-/** Members report every few seconds, unless they were rolled back to an older release. */
+/** Members report every few seconds. */
 const reportAgeMsMax = 60_000;
 
 export class PeerExpiries {

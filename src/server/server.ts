@@ -558,11 +558,10 @@ class RunningServer implements Server {
     this.#transport?.setMembers({ members, committed: committed && { index: committed.index, ids } });
   }
 
-  #otherLeader(): { readonly member: string; readonly takesClients: boolean } | undefined {
+  #otherLeader(): string | undefined {
     const member = this.#driver?.leader;
-    const takesClients = member === undefined ? undefined : this.#transport?.takesClients(member);
     // Check the connection too, because Raft may still report a member that has just crashed as the leader.
-    return member === undefined || takesClients === undefined ? undefined : { member, takesClients };
+    return member !== undefined && this.#transport?.isConnected(member) === true ? member : undefined;
   }
 
   #urlOf(idOrName: string): string | undefined {

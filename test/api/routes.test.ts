@@ -49,13 +49,10 @@ describe("route matching", () => {
     ["/v1/locks/x:acquir%65", ["acquire"]],
     ["/v1/sessions/abc", ["keepalive", "kill"]],
     ["/v1/sessions/abc:revoke", ["keepalive", "kill"]],
-    [
-      "/v1/claims/c_1",
-      ["shrink", "note", "reserve-note", "start-attempt", "start-job", "report", "revoke", "sign"],
-    ],
+    ["/v1/claims/c_1", ["shrink", "note", "reserve-note", "start-attempt", "report", "revoke", "sign"]],
     [
       "/v1/claims/c_1:convert",
-      ["shrink", "note", "reserve-note", "start-attempt", "start-job", "report", "revoke", "sign"],
+      ["shrink", "note", "reserve-note", "start-attempt", "report", "revoke", "sign"],
     ],
     ["/v1/sequencers", ["check"]],
     ["/v1/cluster", ["transfer-leadership", "snapshot", "confirm-backup"]],

@@ -133,20 +133,6 @@ describe("revoke --holder-is-gone", () => {
     expect([code, await stateOf("kept")]).toEqual([1, "delayed"]);
     expect(stderr).toContain(`--fence ${fence} --holder-is-gone`);
   });
-
-  it.each([[[]], [["--fence", "7"]]])("asks for an upgrade of an older leader, given %j", async (more) => {
-    const old = await createStub(({ method }) =>
-      method === "GET"
-        ? { status: 200, body: { lock: "a", holders: [], availableInMs: 60_000 } }
-        : { status: 404, body: { code: "not-found" } },
-    );
-    onTestFinished(() => old.close());
-
-    expect(await vouch("a", "--endpoint", old.origin, ...more)).toMatchObject({
-      code: 1,
-      stderr: expect.stringMatching(/upgrade every member/i),
-    });
-  });
 });
 
 describe("revoke", () => {

@@ -11,9 +11,7 @@ import { encodeImageRecord } from "../../src/core/codec/image.ts";
 import { encodeMessage, type PeerMessage } from "../../src/core/codec/message.ts";
 import { SnapshotEncoder, type SnapshotHeader } from "../../src/core/codec/snapshot.ts";
 import type { Command } from "../../src/core/locks/commands.ts";
-import { newestVersion } from "../../src/core/locks/machine.ts";
 import type { ClaimImage, ImageRecord } from "../../src/core/locks/snapshot/image.ts";
-import { notesVersion } from "../../src/core/locks/versions.ts";
 import type { Entry } from "../../src/core/raft/types.ts";
 import { type AnchorState, encodeAnchor } from "../../src/server/storage/anchor-slots.ts";
 import {
@@ -28,6 +26,7 @@ import type { TransportRejection } from "../../src/server/transport/contract.ts"
 import { encodeHello, type Hello } from "../../src/server/transport/hello.ts";
 import { type FrameKind, kindBytes } from "../../src/server/transport/link.ts";
 import { encodeRejection } from "../../src/server/transport/rejection.ts";
+import { encodeFirstClaimLayout } from "../support/first-claim-layout.ts";
 
 export interface Format<T> {
   readonly encoding: "msgpack" | "binary";
@@ -57,11 +56,9 @@ export interface Records {
 export const formats: { readonly [Name in keyof Records]: Format<Records[Name]> } = {
   command: msgpack(encodeCommand),
   "snapshot header": msgpack((header) => payloadOf(new SnapshotEncoder().begin(header, header.version))),
-  "snapshot record": msgpack((record) => encodeImageRecord(record, newestVersion)),
+  "snapshot record": msgpack(encodeImageRecord),
   // Claims have no `latestNumber` before version 8.
-  "snapshot record below version 8": msgpack((claim) =>
-    encodeImageRecord({ ...claim, terms: { ...claim.terms, latestNumber: undefined } }, notesVersion - 1),
-  ),
+  "snapshot record below version 8": msgpack(encodeFirstClaimLayout),
   "snapshot trailer": msgpack(({ records, stateHash }) => {
     const encoder = new SnapshotEncoder();
     if (records === 1) encoder.add({ kind: "remembered", claimIds: [] });

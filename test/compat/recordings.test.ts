@@ -1,7 +1,7 @@
 /**
- * Checks compatibility with each release in both directions. The current build must decode the release's log,
- * snapshots and backup to the same values as the release did. The release must also be able to read what the
- * current build writes.
+ * Checks compatibility with each release. The current build must decode the release's log,
+ * snapshots and backup to the same values as the release did. The last release must also be able to read what
+ * the current build writes.
  */
 import { readdirSync, readFileSync } from "node:fs";
 import { describe, expect, it } from "vitest";
@@ -9,6 +9,7 @@ import { present } from "../../src/base/assert.ts";
 import { decodeCommand, encodeCommand } from "../../src/core/codec/command.ts";
 import { decodeEntry, encodeEntry } from "../../src/core/codec/entry.ts";
 import { apply } from "../../src/core/locks/machine.ts";
+import { floorVersion } from "../../src/core/locks/old-rules.ts";
 import { createLockState } from "../../src/core/locks/packed/state.ts";
 import type { MachineState } from "../../src/core/locks/records.ts";
 import { stateHash } from "../../src/core/locks/snapshot/hash.ts";
@@ -18,6 +19,7 @@ import { type LoadedSnapshot, SnapshotReader } from "../../src/server/node/snaps
 import { readBackup } from "../../src/server/snapshots/backup-file.ts";
 import { addUsedFeatures } from "./features.ts";
 import { backupPath, type RecordedSnapshot, readRecording, recordingsFolder, releases } from "./recording.ts";
+import { lastRelease } from "./released/breaks.ts";
 
 it("the release list matches the recordings on disk", () => {
   expect(readdirSync(recordingsFolder).sort()).toEqual(releases.toSorted());
@@ -41,14 +43,12 @@ describe.each(releases)("the recording of release %s", (release) => {
     expect(features.filter((feature) => !used.has(feature))).toEqual([]);
   });
 
-  it("has entries that decode to the recorded commands and re-encode to the recorded bytes", () => {
+  it("has entries that decode to the recorded commands", () => {
     for (const { bytes, kind, command } of entries) {
       const entry = decodeEntry(Buffer.from(bytes, "base64"));
       const decoded = entry.kind === "command" ? decodeCommand(entry.data) : undefined;
-      const data = decoded === undefined ? entry.data : encodeCommand(decoded);
-      const encoded = Buffer.from(encodeEntry({ ...entry, data })).toString("base64");
 
-      expect({ bytes: encoded, kind: entry.kind, command: decoded }).toEqual({ bytes, kind, command });
+      expect({ kind: entry.kind, command: decoded }).toEqual({ kind, command });
     }
   });
 
@@ -70,15 +70,10 @@ describe.each(releases)("the recording of release %s", (release) => {
     for (const snapshot of snapshots) expectLoaded(load(snapshot), snapshot);
   });
 
-  // A member that is still running this release must be able to install a snapshot written by an upgraded
-  // leader.
-  it("has snapshots that the current build reproduces byte for byte", () => {
-    for (const snapshot of snapshots) {
-      const { state } = load(snapshot);
-      const written = Buffer.concat([...chunksOf(snapshot.header, state, stateHash(state))]);
-
-      expect(written.toString("base64")).toBe(snapshot.bytes);
-    }
+  // A member can take a snapshot before the leader has raised the version.
+  it("has snapshots whose states the current build stores and restores", () => {
+    for (const snapshot of snapshots)
+      expectLoaded(load({ ...snapshot, bytes: rewritten(snapshot) }), snapshot);
   });
 
   it("has a backup that restores the recorded state", async () => {
@@ -90,6 +85,34 @@ describe.each(releases)("the recording of release %s", (release) => {
     expectLoaded(loaded, present(source, "the snapshot that the backup was copied from"));
   });
 });
+
+// A member that still runs it receives entries and snapshots from an upgraded leader.
+describe("the last release's recording", () => {
+  const { histories } = readRecording(lastRelease);
+
+  it("has entries that the current build reproduces byte for byte", () => {
+    for (const { bytes } of histories.flatMap(({ entries }) => entries)) {
+      const entry = decodeEntry(Buffer.from(bytes, "base64"));
+      const data = entry.kind === "command" ? encodeCommand(decodeCommand(entry.data)) : entry.data;
+
+      expect(Buffer.from(encodeEntry({ ...entry, data })).toString("base64")).toBe(bytes);
+    }
+  });
+
+  it("has snapshots that the current build reproduces byte for byte, from the floor version on", () => {
+    const snapshots = histories
+      .flatMap((history) => history.snapshots)
+      .filter(({ state }) => state.version >= floorVersion);
+
+    expect(snapshots).not.toEqual([]);
+    for (const snapshot of snapshots) expect(rewritten(snapshot)).toBe(snapshot.bytes);
+  });
+});
+
+function rewritten(snapshot: RecordedSnapshot): string {
+  const { state } = load(snapshot);
+  return Buffer.concat([...chunksOf(snapshot.header, state, stateHash(state))]).toString("base64");
+}
 
 function load({ bytes }: RecordedSnapshot): LoadedSnapshot {
   const reader = new SnapshotReader();

@@ -237,7 +237,7 @@ export const runIncidents: Readonly<Record<string, Incident>> = Object.fromEntri
   }),
 );
 
-/** A node of 0.7.0 does not reveal that the holder waits. */
+/** The holder waits for a lock that the operator may not read. */
 export const hiddenChain: Incident = {
   async cause(site) {
     const culprit = await claim(site, "culprit", ["other/db"]);

@@ -27,10 +27,4 @@ describe(`following the advice of why (seed ${seed})`, () => {
   it.each(Object.entries(quotaIncidents))("works with the last suggestion first: %s", (_, incident) =>
     followAdvice(incident, { seed: seed + 1, isReversed: true }),
   );
-
-  it.each(
-    Object.entries(all).filter(([kind]) => kind in waitIncidents || /^(sessions|claims|memory)$/.test(kind)),
-  )("does no harm with a node of 0.7.0: %s", (_, incident) =>
-    followAdvice(incident, { seed: seed + 2, isNodeOlder: true }),
-  );
 });

@@ -7,7 +7,6 @@ import type { ChangesView, ClusterView } from "../../src/api/types.ts";
 import { createPrng } from "../../src/base/prng.ts";
 import { fetchAttention, fetchExplanation } from "../../src/cli/commands/why.ts";
 import { createHttpClient } from "../../src/cli/http-client.ts";
-import type { ClientHost } from "../../src/clients/typescript/transport/host.ts";
 import type { Explanation } from "../../src/diagnosis/explanation.ts";
 import { urlOf } from "../../src/testing/member.ts";
 import { argumentsOf } from "../support/manual.ts";
@@ -37,15 +36,13 @@ export interface Variant {
   readonly seed: number;
   /** Executes each finding's commands last to first, so that every alternative has to work by itself. */
   readonly isReversed?: boolean;
-  /** Drops the fields that 0.7.0 lacks. The advice may then fall short, but must still do no harm. */
-  readonly isNodeOlder?: boolean;
 }
 
 /** Longer than any lease and lock-delay that a revoke or kill has to wait for. */
 const settleMs = 45_000;
 
 export async function followAdvice({ options, cause }: Incident, variant: Variant): Promise<void> {
-  const { seed, isReversed = false, isNodeOlder = false } = variant;
+  const { seed, isReversed = false } = variant;
   const site = await createSite(seed, {
     ...options,
     settings: { disconnectGraceMs: 3_600_000, ...options?.settings },
@@ -55,7 +52,7 @@ export async function followAdvice({ options, cause }: Incident, variant: Varian
   let size = await truth.size();
   expect(size, "the incident's size").toBeGreaterThan(0);
 
-  const { listed, all } = await diagnose(site, truth, isNodeOlder);
+  const { listed, all } = await diagnose(site, truth);
   // Rerunning a job takes its command, so that is the incident's `repair`.
   const commands = [...new Set(all.flatMap(commandsOf))].filter((line) => !line.endsWith(" -- COMMAND"));
   for (const command of isReversed ? commands.reverse() : commands) {
@@ -68,7 +65,6 @@ export async function followAdvice({ options, cause }: Incident, variant: Varian
     expect(size, `the incident's size after ${command}`).toBeLessThan(Math.max(before, 1));
   }
 
-  if (isNodeOlder) return;
   const text = all.flatMap(sentencesOf).join("\n");
   expect(listed.length > 0, text).toBe(truth.mentions.length > 0);
   if (truth.neverMentions !== undefined) expect(text).not.toMatch(truth.neverMentions);
@@ -87,8 +83,8 @@ function commandsOf({ steps }: Explanation): readonly string[] {
 }
 
 /** Runs `why`, and every `why NAME` that it leads to. The status page must suggest the same commands. */
-async function diagnose(site: Site, { scope = "*", names = [] }: Truth, isNodeOlder: boolean) {
-  const host = isNodeOlder ? withoutNewFields(site.hostWithAccessTo(scope)) : site.hostWithAccessTo(scope);
+async function diagnose(site: Site, { scope = "*", names = [] }: Truth) {
+  const host = site.hostWithAccessTo(scope);
   const source = site.members.find(({ isLeading }) => isLeading) ?? site.members.find(({ isUp }) => isUp);
   const url = urlOf(source?.id ?? "");
   const connect = () => createHttpClient({ endpoints: [url], timeoutMs: 10_000, host });
@@ -115,19 +111,6 @@ async function diagnose(site: Site, { scope = "*", names = [] }: Truth, isNodeOl
     for (const next of namesIn(finding)) asked.add(next);
   }
   return { listed, all };
-}
-
-const newFields = new Set(["quotas", "delays", "lapses", "renewed", "blockedOn", "waiting"]);
-
-function withoutNewFields(host: ClientHost): ClientHost {
-  const drop = (key: string, value: unknown): unknown => (newFields.has(key) ? undefined : value);
-  return {
-    ...host,
-    exchange: async (url, request) => {
-      const response = await host.exchange(url, request);
-      return { ...response, text: JSON.stringify(JSON.parse(response.text), drop) };
-    },
-  };
 }
 
 async function bystandersHarmedSince(site: Site, revision: number): Promise<readonly string[]> {

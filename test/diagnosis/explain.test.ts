@@ -31,18 +31,21 @@ describe("a lock's explanation", () => {
   it.each([
     [{ lease: fresh }, "is alive", "--reason hangs"],
     [{ lease: { ...fresh, renewed: false } }, "may be alive", "--reason hangs"],
-    [{ lease: { ttlMs: 15_000, expiresInMs: 14_000, named: false } }, "may be alive", "--reason hangs"],
     [
-      { lease: { ttlMs: 15_000, expiresInMs: 1_000, named: false } },
+      { lease: { ttlMs: 15_000, expiresInMs: 1_000, named: false, renewed: true } },
       "may still be alive",
       "--holder-is-gone",
     ],
     [
-      { lease: { ttlMs: 900_000, expiresInMs: 800_000, named: true } },
+      { lease: { ttlMs: 900_000, expiresInMs: 800_000, named: true, renewed: true } },
       "may still be alive",
       "--holder-is-gone",
     ],
-    [{ lease: { ttlMs: 900_000, expiresInMs: 800_000, named: false } }, "may be alive", "--reason hangs"],
+    [
+      { lease: { ttlMs: 900_000, expiresInMs: 800_000, named: false, renewed: true } },
+      "may be alive",
+      "--reason hangs",
+    ],
     [{}, "may be alive", "--reason hangs"],
   ])("says whether the holder is alive when it offers a revoke (%j)", (holder, text, option) => {
     expect(explainName({ item: held(holder) }, clock)).toMatchObject({
@@ -58,7 +61,7 @@ describe("a lock's explanation", () => {
 
   it("does not count standbys as a problem, even behind a named holder that renews rarely", () => {
     const item = {
-      ...held({ lease: { ttlMs: 900_000, expiresInMs: 800_000, named: true } }, true),
+      ...held({ lease: { ttlMs: 900_000, expiresInMs: 800_000, named: true, renewed: true } }, true),
       queueLength: 101,
     };
 

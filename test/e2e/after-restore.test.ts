@@ -19,11 +19,11 @@ it.each(["ann's $job", "-x"])("the printed commands free job %s without faking a
   const { request } = await openFrames(node.url);
   await request("POST", "/v1/sessions", { sessionId, ttlMs: 86_400_000, lockDelayMs: 0 });
   await request("POST", "/v1/claims", { sessionId, claimId: "c", lock });
-  await until(
-    async () =>
-      (await request("POST", "/v1/claims/c:start-job", { sessionId, overdueAfterMs: 3_600_000 })).status ===
-      200,
-  );
+  await request("POST", "/v1/claims/c:start-attempt", {
+    sessionId,
+    attemptId: "attempt-1",
+    overdueAfterMs: 3_600_000,
+  });
   await cli("cluster", "settings", "set", "tombstones", "0");
   await cli("cluster", "backup", file);
   await node.stop();

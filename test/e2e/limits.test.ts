@@ -55,7 +55,7 @@ async function underLock(node: LimitedNode, verb: string, body: object, claim = 
 }
 
 const startJob = (node: LimitedNode, claim = {}) =>
-  underLock(node, "start-job", { overdueAfterMs: 60_000 }, claim);
+  underLock(node, "start-attempt", { attemptId: "attempt-1", overdueAfterMs: 60_000 }, claim);
 const writeNote = (node: LimitedNode) => underLock(node, "note", { note: "x".repeat(60_000) });
 
 /** Returns the first rejection, if there is one. */

@@ -487,8 +487,14 @@ describe.skipIf(program === undefined)("the status page in a browser", () => {
     const sessionId = await claim(url, "cron");
     const attempt = async (lock: string, outcome: string, overdueAfterMs = 3_600_000): Promise<void> => {
       const { claimId } = await post(url, "/v1/claims", { sessionId, lock });
-      await post(url, `/v1/claims/${claimId}:start-job`, { sessionId, overdueAfterMs });
-      await post(url, "/v1/batch", { operations: [{ op: "release", sessionId, claimId, outcome }] });
+      await post(url, `/v1/claims/${claimId}:start-attempt`, {
+        sessionId,
+        attemptId: "attempt-1",
+        overdueAfterMs,
+      });
+      await post(url, "/v1/batch", {
+        operations: [{ op: "release", sessionId, claimId, outcome }],
+      });
     };
     const [overdue, ...failing] = [
       "z/overdue",

@@ -101,7 +101,6 @@ describe("a follower", () => {
     "write-note": { sessionId, note: "x" },
     "reserve-note": { sessionId, note: "x" },
     "start-attempt": { sessionId, attemptId: "attempt-1" },
-    "start-job": { sessionId, overdueAfterMs: 1_000 },
     "report-job": { sessionId, outcome: "failed" },
     "sign-claim": { sessionId },
     "kill-session": { reason: "x" },

@@ -2,8 +2,7 @@
  * Tests how the snapshot child process exits, using the built code. The node must survive the child's death,
  * and the child must never outlive the node.
  */
-import { type ChildProcess, fork, spawn } from "node:child_process";
-import { once } from "node:events";
+import { type ChildProcess, spawn } from "node:child_process";
 import { existsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, afterEach, beforeEach, expect, it } from "vitest";
@@ -67,18 +66,6 @@ it("the snapshot process exits when its node is killed with SIGKILL", async () =
   host.kill("SIGKILL");
 
   await until(() => !isAlive(pid));
-});
-
-it("the snapshot process accepts a task without a memory budget, as a running 0.4.0 node sends it", async () => {
-  const child = fork(new URL("snapshot-main.js", built), { execArgv: [], stdio: "ignore" });
-  const next = () => Promise.race([once(child, "message"), once(child, "exit")]);
-  await next();
-
-  child.send({ path: directory.path, order: { base: 0, header: { clusterId: "c", last: { index: 5 } } } });
-
-  const [message] = await next();
-  child.kill("SIGKILL");
-  expect(message).toEqual({ kind: "more", from: 1 });
 });
 
 it("the snapshot process gives up if it and its node exceed their memory budget", async () => {

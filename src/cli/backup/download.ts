@@ -7,7 +7,6 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { clusterHeader, confirmsHeader, passOnHeader } from "../../api/frames.ts";
 import { errorMessageOf } from "../../base/error-message.ts";
 import { classify, exchange, open, readResponse } from "../../clients/typescript/transport/index.ts";
-import { problemOf } from "../../clients/typescript/values/index.ts";
 import { apiFailure } from "../api-failure.ts";
 import { CliError, exitCodes } from "../exit-codes.ts";
 import type { HttpClient } from "../http-client.ts";
@@ -85,8 +84,7 @@ async function tryEachEndpoint<Received>(
 async function confirmBackup(base: string, output: Output): Promise<void> {
   const options = { method: "POST", signal: AbortSignal.timeout(confirmTimeoutMs) } as const;
   const failure = await exchange(`${base}/v1/cluster:confirm-backup`, options).then(
-    // A node before 0.5.0 lacks the route, and has already recorded the download.
-    ({ status }) => (status === 200 || status === 404 ? undefined : `status ${status}`),
+    ({ status }) => (status === 200 ? undefined : `status ${status}`),
     errorMessageOf,
   );
   if (failure === undefined) return;
@@ -110,7 +108,7 @@ async function requestBackup(
   let mode: "direct" | "proxied" | "stale" = "direct";
   for (let redirects = 0; redirects <= redirectsMax; redirects++) {
     const url = `${base}/v1/cluster/backup${mode === "stale" ? "?consistency=stale" : ""}`;
-    const { host, origin } = new URL(base);
+    const { host } = new URL(base);
     const message = await openStream(url, clusterId, mode === "proxied");
     // A backup's body is not JSON, so only its headers are classified.
     const isBackup = message.statusCode === 200;
@@ -137,14 +135,7 @@ async function requestBackup(
         );
       continue;
     }
-    // Release 0.3.0 and earlier reject the query parameter.
-    if (mode === "stale" && problemOf(result.response).code === "invalid")
-      throw downloadFailure(
-        `the leader is unreachable, and ${host} is too old to serve a backup as a follower`,
-      );
-    if (result.response.status !== 404 || base === origin) throw apiFailure(result.response);
-    // The node has no route under the endpoint's path.
-    base = origin;
+    throw apiFailure(result.response);
   }
   throw downloadFailure("too many redirects");
 }

@@ -1,21 +1,19 @@
 /** `holdfast history`: who held a lock, who waited, and how each claim ended. */
 import { toNfc } from "../../api/names.ts";
 import type { HistoryClaimView, HistoryView } from "../../api/types.ts";
-import { namesIn, viewOf } from "../../clients/typescript/values/index.ts";
+import { namesIn } from "../../clients/typescript/values/index.ts";
 import type { Online } from "../declare.ts";
 import { Caveats } from "../history/caveats.ts";
-import { fetchLiveClaims, type LiveClaim } from "../history/older-nodes.ts";
 import {
   catchUpWithLeader,
   fetchLivePage,
   type HistoryRun,
   type NameOrPrefix,
   readClaims,
-  requestHistory,
 } from "../history/pages.ts";
 import { boundsOf, formatBounds, type PeriodOptions } from "../history/period.ts";
 import { rankedStats, statsByName, statsRow } from "../history/stats.ts";
-import { connect, type HttpClient, pathWith } from "../http-client.ts";
+import { connect, type HttpClient } from "../http-client.ts";
 import { age } from "../messages.ts";
 import { lockNameOf } from "../operands.ts";
 import { type TableRow, table } from "../output.ts";
@@ -34,7 +32,7 @@ export interface HistoryCommandOptions extends PeriodOptions {
 type Run = HistoryRun & Online<HistoryCommandOptions>;
 
 type EndedClaim = HistoryClaimView & { readonly state: "ended" };
-type ListedClaim = LiveClaim | EndedClaim;
+type ListedClaim = NonNullable<HistoryView["live"]>[number] | EndedClaim;
 
 const defaultLimit = 50;
 
@@ -83,12 +81,12 @@ async function printClaims(run: Run): Promise<void> {
   const { parameters, options, output, caveats } = run;
   const { limit = parameters["since"] === undefined ? defaultLimit : Infinity } = options;
   const first = await fetchLivePage(run, limit);
-  caveats.mayOmitLive = first?.mayOmitLive === true;
-  const live = first?.live?.toReversed() ?? (options.failed ? [] : await fetchLiveClaims(run));
+  caveats.mayOmitLive = first.mayOmitLive === true;
+  const live = first.live?.toReversed() ?? [];
   const ended: EndedClaim[] = [];
   const hasMore = await readClaims(run, limit, (claim) => ended.push({ state: "ended", ...claim }), first);
   // If the finished claims came from another response, a claim that ended in between is in both.
-  const endedSince = new Set(ended.filter(({ revision }) => revision > (first?.revision ?? 0)).map(keyOf));
+  const endedSince = new Set(ended.filter(({ revision }) => revision > first.revision).map(keyOf));
   const claims = [...ended.reverse(), ...live.filter((claim) => !endedSince.has(keyOf(claim)))];
   print(
     run,
@@ -106,7 +104,7 @@ function keyOf({ sessionRef, claimId }: ListedClaim): string {
 
 /** Returns when the claim was granted or, if it never was, when it was requested. */
 function startOf({ heldSince, requestedAt }: ListedClaim): string {
-  return heldSince ?? requestedAt ?? "";
+  return heldSince ?? requestedAt;
 }
 
 function claimRow(claim: ListedClaim): TableRow {
@@ -119,7 +117,7 @@ function claimRow(claim: ListedClaim): TableRow {
     held: age(claim.heldMs),
     fence: claim.fence,
     ended: claim.state === "ended" ? claim.reason : `still ${claim.state}`,
-    exit: claim.exitCode,
+    exit: claim.state === "ended" ? claim.exitCode : undefined,
     outcome: claim.state === "ended" ? formatOutcome(claim) : undefined,
     key: claim.state === "ended" ? claim.jobKey : undefined,
   };
@@ -146,16 +144,9 @@ async function resolveGroup(client: HttpClient, filter: NameOrPrefix): Promise<S
   const literal = { filter, query: filter };
   if (!("name" in filter) || !filter.name.includes("*")) return literal;
   const { name } = filter;
-  const own = await probe(client, { name });
-  if (own === undefined || own.items.length + (own.live?.length ?? 0) > 0) return literal;
+  const own = await fetchLivePage({ client, parameters: { name } }, 1);
+  if (own.items.length + (own.live?.length ?? 0) > 0) return literal;
   const stem = { prefix: name.slice(0, name.indexOf("*")) };
   if (name === `${stem.prefix}**`) return { filter: stem, query: stem };
-  const query = { name, group: "true" };
-  // Nodes before 0.6.0 reject the parameter.
-  return (await probe(client, query)) === undefined ? literal : { filter: stem, query };
-}
-
-async function probe(client: HttpClient, query: Selection["query"]): Promise<HistoryView | undefined> {
-  const path = pathWith("/v1/history", { ...query, live: "true", limit: "1" });
-  return viewOf<HistoryView>(await requestHistory(client, { method: "GET", path }));
+  return { filter: stem, query: { name, group: "true" } };
 }

@@ -4,8 +4,8 @@ import type { JobsView, JobView, RemovedJobView } from "../../api/types.ts";
 import { printable } from "../../base/printable.ts";
 import { mustSucceed } from "../api-failure.ts";
 import type { Online } from "../declare.ts";
-import { CliError, exitCodes } from "../exit-codes.ts";
-import { type ApiResponse, connect, type HttpClient, pathWith } from "../http-client.ts";
+import { exitCodes } from "../exit-codes.ts";
+import { connect, type HttpClient, pathWith } from "../http-client.ts";
 import { age } from "../messages.ts";
 import { lockNameOf } from "../operands.ts";
 import { type TableRow, table } from "../output.ts";
@@ -40,30 +40,20 @@ async function fetchJobs(
   let cursor: string | undefined;
   for (;;) {
     const path = pathWith("/v1/jobs", { ...filter, limit: "1000", cursor });
-    const page = bodyOf<JobsView>(await client.request({ method: "GET", path }));
+    const { body: page } = mustSucceed<JobsView>(await client.request({ method: "GET", path }));
     for (const job of page.items) jobs.set(job.name, job);
     cursor = page.cursor;
     if (cursor === undefined) return { items: [...jobs.values()], at: page.at };
   }
 }
 
-/** Returns no job if the lock is not monitored, or if the cluster is too old to monitor any. */
+/** Returns no job if the lock is not monitored. */
 export async function fetchJob(
   client: HttpClient,
   name: string,
-): Promise<{ readonly job?: JobView | undefined; readonly at?: string }> {
-  try {
-    const { items, at } = await fetchJobs(client, { name }).catch((error: unknown) => {
-      // A node of 0.5.0 filters only by prefix.
-      if (error instanceof CliError && error.failure.code === "config-conflict")
-        return fetchJobs(client, { prefix: name });
-      throw error;
-    });
-    return { job: items.find((job) => job.name === name), at };
-  } catch (error) {
-    if (error instanceof CliError && error.failure.code === "not-found") return {};
-    throw error;
-  }
+): Promise<{ readonly job: JobView | undefined; readonly at: string }> {
+  const { items, at } = await fetchJobs(client, { name });
+  return { job: items.find((job) => job.name === name), at };
 }
 
 /** For scripts, a row has the last column only if its state hides a running attempt. */
@@ -99,7 +89,7 @@ export async function remove({ operands, options, output }: Online): Promise<voi
     method: "DELETE",
     path: `/v1/jobs/${encodeLockName(name)}`,
   });
-  const body = bodyOf<RemovedJobView>(response);
+  const { body } = mustSucceed<RemovedJobView>(response);
   const shown = printable(name);
   output.line(
     body,
@@ -107,10 +97,4 @@ export async function remove({ operands, options, output }: Online): Promise<voi
       ? `removed ${shown}`
       : `${shown} is not monitored; \`holdfast jobs\` lists the jobs that are`,
   );
-}
-
-function bodyOf<Body extends object>(response: ApiResponse): Body {
-  if (response.status !== 404) return mustSucceed<Body>(response).body;
-  const detail = "job monitoring requires Holdfast 0.5.0 or later on the cluster's nodes: upgrade them";
-  throw new CliError({ exitCode: exitCodes.unavailable, code: "not-found", detail });
 }

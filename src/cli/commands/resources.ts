@@ -6,7 +6,7 @@
 import { encodeLockName } from "../../api/names.ts";
 import type { ChangesView, CheckView, ListView, LockView, SemaphoreView } from "../../api/types.ts";
 import { printable } from "../../base/printable.ts";
-import { orderedChanges, sendWithFallback } from "../../clients/typescript/protocol/index.ts";
+import { orderedChanges } from "../../clients/typescript/protocol/index.ts";
 import { problemOf, viewOf } from "../../clients/typescript/values/index.ts";
 import { explainJob } from "../../diagnosis/explain-job.ts";
 import { mustSucceed } from "../api-failure.ts";
@@ -42,12 +42,8 @@ export async function fetchResource(
   name: string,
   { isUrgent = false, fence }: { readonly isUrgent?: boolean; readonly fence?: number | undefined } = {},
 ): Promise<LockView | SemaphoreView> {
-  const get = (path: string): Promise<ApiResponse> => {
-    const request = { method: "GET", path, isUrgent } as const;
-    if (fence === undefined) return client.request(request);
-    // A node before 0.7.0 rejects the parameter, and lists its first holders instead.
-    return sendWithFallback(client.request, { ...request, path: `${path}?fence=${fence}` }, request);
-  };
+  const get = (path: string): Promise<ApiResponse> =>
+    client.request({ method: "GET", path: fence === undefined ? path : `${path}?fence=${fence}`, isUrgent });
   const asLock = await get(lockPath(name));
   if (problemOf(asLock).code !== "kind-mismatch") return mustSucceed<LockView>(asLock).body;
   const asSemaphore = await get(semaphorePath(name));

@@ -15,7 +15,6 @@ import type {
 } from "../../api/types.ts";
 import { present } from "../../base/assert.ts";
 import { printable } from "../../base/printable.ts";
-import { olderLeader, sendWithFallback } from "../../clients/typescript/protocol/index.ts";
 import { mustSucceed } from "../api-failure.ts";
 import type { Online } from "../declare.ts";
 import { CliError, exitCodes, usageError } from "../exit-codes.ts";
@@ -92,11 +91,9 @@ async function revokeHold({ client, name, options, output }: Revocation, holder:
   const fence = present(holder.fence, "the holder's fencing token");
   // Rejects the holder of a Redis key, with the command that deletes the key.
   const claimId = claimIdOf(holder.claimId);
-  const body = { reason, inMs, holderIsGone };
-  const request = { method: "POST", path: `/v1/claims/${encodeURIComponent(claimId)}:revoke`, body } as const;
-  const response = mustSucceed<HeldClaimView>(
-    await sendWithFallback(client.request, { ...request, body: { ...body, fence } }, request),
-  );
+  const path = `/v1/claims/${encodeURIComponent(claimId)}:revoke`;
+  const body = { reason, inMs, holderIsGone, fence };
+  const response = mustSucceed<HeldClaimView>(await client.request({ method: "POST", path, body }));
   const { revoke: left } = response.body;
   const who = formatClient(holder);
   const when = left === undefined ? "" : ` in ${age(left.leftMs)}`;
@@ -125,10 +122,8 @@ async function endHandBack(
       `found no hold of "${printable(name)}" that --in could apply to. To end a hand-back now, omit --in`,
     );
   const path = `/v1/hand-backs/${encodeLockName(name)}:end`;
-  const sent = await client.request({ method: "POST", path, body: { fence, reason: options.reason } });
-  const response = mustSucceed<EndedHandBackView>(
-    sent.status === 404 ? olderLeader(sent, "cannot end a hand-back") : sent,
-  );
+  const body = { fence, reason: options.reason };
+  const response = mustSucceed<EndedHandBackView>(await client.request({ method: "POST", path, body }));
   const { ended, delayMs } = response.body;
   // If a response was lost, the retry finds the hand-back already ended.
   const result =
@@ -172,11 +167,9 @@ function notHeldFailure(revocation: Revocation): CliError {
 }
 
 function explainDelay({ name, resource, options }: Revocation): string {
-  const { handBacks } = resource;
+  const { handBacks = [] } = resource;
   const isDelayed = "lock" in resource ? resource.availableInMs !== undefined : resource.cooling > 0;
   if (!isDelayed) return "";
-  if (handBacks === undefined)
-    return "It is in a lock-delay or hand-back. To end a hand-back, upgrade every member to 0.6.0 or later.";
   const [first] = handBacks;
   if (first === undefined) return "It is in its lock-delay or --at-least time, which cannot be shortened.";
   if (handBacks.length > 1)

@@ -5,12 +5,11 @@ import { dirname } from "node:path";
 import { type AccessRole, firstToken, roles } from "../../api/access.ts";
 import { isToken } from "../../api/tokens.ts";
 import type { ListView, TokenView, WhoamiView } from "../../api/types.ts";
-import { hostTrusting, sleep } from "../../clients/typescript/transport/index.ts";
-import { problemOf } from "../../clients/typescript/values/index.ts";
+import { hostTrusting } from "../../clients/typescript/transport/index.ts";
 import { mustSucceed, type TypedResponse } from "../api-failure.ts";
 import type { Online } from "../declare.ts";
 import { CliError, exitCodes, usageError } from "../exit-codes.ts";
-import { type ApiResponse, callApi, connect, createHttpClient, type HttpClient } from "../http-client.ts";
+import { callApi, connect, createHttpClient, type HttpClient } from "../http-client.ts";
 import { table } from "../output.ts";
 
 export async function setToken({
@@ -38,20 +37,8 @@ export async function setToken({
   const body = { grants, newSecret, oldSecretMs, expiresAt, sessionsMax, claimsMax };
   const client = connect(options);
   const isInFile = options.to !== undefined && (await checkFile(options.to, name, client));
-  const put = (more?: object): Promise<ApiResponse> =>
-    client.request({ method: "PUT", path: pathOf(name), body: { ...body, ...more } });
   const isNew = hasSecret && (await isUnused(name, client));
-  let rawResponse = await put();
-  // Older nodes reject this field, and always invalidate the old secret immediately.
-  if (rawResponse.status === 422 && oldSecretMs !== undefined)
-    rawResponse = await put({ oldSecretMs: undefined });
-  // Retry, because a freshly started cluster rejects the request until it has confirmed that all members
-  // support tokens.
-  for (let i = 0; problemOf(rawResponse).reason === "version" && i < triesMax; i++) {
-    await sleep(250);
-    rawResponse = await put();
-  }
-  const succeeded = mustSucceed<TokenView>(rawResponse);
+  const succeeded = mustSucceed<TokenView>(await client.request({ method: "PUT", path: pathOf(name), body }));
   const response = hasSecret ? succeeded : withoutSecret(succeeded);
   const { token, grants: granted, expiresAt: until } = response.body;
   if (isNew && token === undefined) {
@@ -104,7 +91,6 @@ function withoutSecret(response: TypedResponse<TokenView>): TypedResponse<TokenV
   return { ...response, body, text: JSON.stringify(body) };
 }
 
-const triesMax = 20;
 /**
  * Default grace period for the old secret. It is needed because clients pick up the new secret at different
  * times.
@@ -187,8 +173,8 @@ export async function listTokens({ options, output }: Online): Promise<void> {
     grants: grants.map(({ role, names }) => `${role}:${names}`).join(" "),
     created: createdAt,
     expires: expiresAt ?? "never",
-    sessions: `${rest.counts?.sessions ?? "?"} of ${rest.sessionsMax ?? "?"}`,
-    claims: `${rest.counts?.claims ?? "?"} of ${rest.claimsMax ?? "?"}`,
+    sessions: `${rest.counts.sessions} of ${rest.sessionsMax}`,
+    claims: `${rest.counts.claims} of ${rest.claimsMax}`,
   }));
   output.data(response, table(rows));
 }

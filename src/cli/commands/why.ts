@@ -57,8 +57,7 @@ export async function fetchExplanation(client: HttpClient, name: string): Promis
 function readerOf(client: HttpClient): ReadView {
   return async <View extends object>(path: string, query = {}) => {
     const response = await client.request({ method: "GET", path: pathWith(`/${path}`, query) });
-    // A node of 0.5.0 rejects a job's name with 422.
-    return [404, 409, 422].includes(response.status) ? undefined : mustSucceed<View>(response).body;
+    return [404, 409].includes(response.status) ? undefined : mustSucceed<View>(response).body;
   };
 }
 

@@ -150,10 +150,9 @@ function redactCommand(command: Command): object {
     }
     case "change-keys":
       // Omit each key's value, because any client that knows the value can release the lock.
-      // `fate` is the released name of `effect` in this output.
       return {
         ...command,
-        keys: command.keys.map(({ name, seen, effect, leaseMs }) => ({ name, seen, fate: effect, leaseMs })),
+        keys: command.keys.map(({ name, seen, effect, leaseMs }) => ({ name, seen, effect, leaseMs })),
       };
     case "delete-token":
     case "remove-notes":

@@ -1,6 +1,6 @@
 /**
- * Fetches the pages of `GET /v1/history`. A node fills its own gaps, except from members that it cannot reach or
- * that run release 0.4.0. If a gap remains, the other nodes are therefore tried too.
+ * Fetches the pages of `GET /v1/history`. A node fills its own gaps, except from members that it cannot reach.
+ * If a gap remains, the other nodes are therefore tried too.
  */
 import type { HistoryClaimView, HistoryView } from "../../api/types.ts";
 import { viewOf } from "../../clients/typescript/values/index.ts";
@@ -20,7 +20,7 @@ export interface HistoryRun {
 
 export const pageItems = 1_000;
 /** History must stay readable while there is no leader, so this is much shorter than `--timeout`. */
-export const leaderTimeoutMs = 5_000;
+const leaderTimeoutMs = 5_000;
 
 export type Parameters = Readonly<Record<string, string | undefined>>;
 
@@ -31,17 +31,17 @@ export async function catchUpWithLeader(client: HttpClient): Promise<void> {
     .catch(() => undefined);
 }
 
-/** Returns the first page with the live claims, or undefined if the node runs release 0.4.0. */
+/** Returns the first page with the live claims. */
 export async function fetchLivePage(
-  { client, parameters }: HistoryRun,
+  { client, parameters }: Pick<HistoryRun, "client" | "parameters">,
   limit: number,
-): Promise<HistoryView | undefined> {
+): Promise<HistoryView> {
   const path = pathWith("/v1/history", {
     ...parameters,
     live: "true",
     limit: String(Math.min(limit, pageItems)),
   });
-  return viewOf<HistoryView>(await requestHistory(client, { method: "GET", path }));
+  return pageOf(await requestHistory(client, { method: "GET", path }));
 }
 
 /** Tries the other nodes if the first one has its history disabled. */
@@ -89,8 +89,12 @@ async function fetchPage(client: HttpClient, parameters: Parameters): Promise<Hi
     // The first response stands if the others fail.
     await client.plain.request({ ...request, isEnough, timeoutMs: otherNodesMs }).catch(() => undefined);
   }
-  if (best.status !== 404) return mustSucceed<HistoryView>(best).body;
-  const detail = "no reachable node keeps a history: it needs release 0.4.0 and node.historyBytes above 0";
+  return pageOf(best);
+}
+
+function pageOf(response: ApiResponse): HistoryView {
+  if (response.status !== 404) return mustSucceed<HistoryView>(response).body;
+  const detail = "no reachable node keeps a history: set node.historyBytes above 0";
   throw new CliError({ exitCode: exitCodes.failed, code: "not-found", detail });
 }
 

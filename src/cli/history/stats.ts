@@ -24,7 +24,7 @@ export async function rankedStats(run: HistoryRun, limit: number | undefined): P
   return totals.items;
 }
 
-/** Returns the finished claims of each name, in name order, which is what scripts for release 0.4.0 expect. */
+/** Returns the finished claims of each name, in name order. */
 export async function statsByName(run: HistoryRun, limit: number | undefined): Promise<readonly StatsItem[]> {
   const totals = limit === undefined ? await fetchTotals(run, "false") : undefined;
   if (totals === undefined) return sumRecords(run, limit);
@@ -37,7 +37,7 @@ export async function statsByName(run: HistoryRun, limit: number | undefined): P
   );
 }
 
-/** Returns undefined if the node runs release 0.4.0, or if none keeps a history. */
+/** Returns undefined if no node keeps a history. */
 async function fetchTotals(
   { client, parameters }: HistoryRun,
   live: string,
@@ -48,7 +48,7 @@ async function fetchTotals(
 }
 
 /**
- * Sums records by name, where a node's totals do not apply: with `--limit`, within a group, and on release 0.4.0.
+ * Sums records by name, where a node's totals do not apply: with `--limit`, and within a group.
  * Returns the summaries in name order.
  */
 async function sumRecords(run: HistoryRun, limit = Infinity): Promise<readonly NameStats[]> {

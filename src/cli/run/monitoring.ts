@@ -1,7 +1,5 @@
 /** Starts a run's attempt, learns whether its job is due, and reports the outcome. */
-import type { JobsView } from "../../api/types.ts";
-import { present } from "../../base/assert.ts";
-import { isUnsuccessful } from "../../base/job-outcomes.ts";
+import { assert, present } from "../../base/assert.ts";
 import type { Hold } from "../../clients/typescript/acquire/index.ts";
 import {
   type AttemptPlan,
@@ -19,7 +17,7 @@ import {
   reportStep,
 } from "../../clients/typescript/protocol/index.ts";
 import type { ClientSession } from "../../clients/typescript/session/index.ts";
-import { type ApiResponse, viewOf } from "../../clients/typescript/values/index.ts";
+import { type ApiResponse } from "../../clients/typescript/values/index.ts";
 import { apiFailure } from "../api-failure.ts";
 import { CliError, exitCodes } from "../exit-codes.ts";
 import type { HttpClient } from "../http-client.ts";
@@ -110,10 +108,7 @@ export class Monitoring {
   #handleStart(start: AttemptStart): Skip | undefined {
     const { plan, report } = this.#parts;
     if (start.kind === "rejected") throw notStarted(apiFailure(start.response));
-    if (start.kind === "unsupported") {
-      const detail = "the cluster runs a release before 0.9.0: upgrade every member";
-      throw new CliError({ exitCode: exitCodes.unavailable, code: "config-conflict", detail });
-    }
+    assert(start.kind === "started", "only a start with `once` can be unsupported");
     const { due, jobKey, reason = "done", note = "", warnings } = start;
     for (const { code, message } of warnings) report.warn(code, `warning: ${message}`, { lock: plan.name });
     if (jobKey !== undefined) this.#marker = { note: jobKey, number: undefined };
@@ -183,23 +178,7 @@ export class Monitoring {
 
   /** Like `send`, but only if the hold's policy calls for a report. Never rejects. */
   async maybeSend(report: OutcomeReport, timeoutMs: number): Promise<void> {
-    if (this.#policy.report !== "release") {
-      if (!this.#isAnnounced) return;
-      const isAnonymous = !this.attempt.hasId && !this.isMonitored && !isUnsuccessful(report.outcome);
-      if (isAnonymous && (await this.#mayEndOtherAttempt(timeoutMs))) return;
-    }
+    if (this.#policy.report !== "release" && !this.#isAnnounced) return;
     await this.send(report, { timeoutMs }).catch(() => undefined);
-  }
-
-  /** Before 0.6.0, a cluster takes any step's report for that of the monitored step. */
-  async #mayEndOtherAttempt(timeoutMs: number): Promise<boolean> {
-    const { name } = this.#hold;
-    const path = `/v1/jobs?${new URLSearchParams({ prefix: name, limit: "1000" }).toString()}`;
-    const response = await this.#parts.client
-      .request({ method: "GET", path, timeoutMs })
-      .catch(() => undefined);
-    if (response === undefined) return true;
-    const jobs = viewOf<JobsView>(response)?.items ?? [];
-    return jobs.some((job) => job.name === name && job.runningSince !== undefined);
   }
 }

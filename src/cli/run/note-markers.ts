@@ -4,7 +4,7 @@
  */
 import { encodeLockName } from "../../api/names.ts";
 import type { LockView, NoteReservationView } from "../../api/types.ts";
-import { isUnsupported, type NoteHold, writeNote } from "../../clients/typescript/protocol/index.ts";
+import { type NoteHold, writeNote } from "../../clients/typescript/protocol/index.ts";
 import type { SendRequest } from "../../clients/typescript/routing/index.ts";
 import { type ApiResponse, problemOf, viewOf } from "../../clients/typescript/values/index.ts";
 import type { OnceMarker } from "./plan.ts";
@@ -29,28 +29,10 @@ export async function checkOnce(send: SendRequest, hold: NoteHold, marker: OnceM
   const body = { sessionId, lock, note: marker.note, once: isKey };
   const response = await send({ method: "POST", path: `/v1/claims/${claimId}:reserve-note`, body });
   const reservation = viewOf<NoteReservationView>(response);
-  if (reservation === undefined)
-    return isUnsupported(response)
-      ? checkWithoutReservation(send, hold, marker)
-      : { kind: "rejected", response };
+  if (reservation === undefined) return { kind: "rejected", response };
   if (reservation.done) return { kind: "done", note: reservation.note };
   // Only the cluster can tell a recorded key from a progress note with the same text.
   return isKey ? { kind: "due" } : compare(marker, reservation.note);
-}
-
-/** Before 0.3.0, a cluster records nothing but the note, and cannot reserve space. */
-async function checkWithoutReservation(
-  send: SendRequest,
-  hold: NoteHold,
-  marker: OnceMarker,
-): Promise<OnceCheck> {
-  const note = await currentNote(send, hold.lock);
-  if (typeof note !== "string") return { kind: "rejected", response: note };
-  const check = compare(marker, note);
-  if (check.kind !== "due") return check;
-  // Rewriting the current note at least verifies that this hold is allowed to write notes.
-  const response = await writeNote(send, { ...hold, note });
-  return response.status === 200 ? check : { kind: "rejected", response };
 }
 
 /**

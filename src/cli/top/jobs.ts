@@ -24,8 +24,6 @@ export async function collectJobs(
   const path = pathWith("/v1/jobs", { consistency: "stale", limit: String(itemsMax), prefix });
   try {
     const response = await client.request({ method: "GET", path, timeoutMs: listMs, signal });
-    // Nodes before 0.5.0 monitor no jobs.
-    if (response.status === 404) return { items: [], counts: undefined, why: undefined };
     const { body } = mustSucceed<JobsView>(response);
     const items = body.items
       .filter(({ state }) => state === "overdue" || state === "failing")

@@ -18,7 +18,6 @@ import type {
   Token,
 } from "../locks/records.ts";
 import type { ClaimedImage, ClaimImage, ImageRecord } from "../locks/snapshot/image.ts";
-import { notesVersion } from "../locks/versions.ts";
 import {
   count,
   id,
@@ -285,17 +284,14 @@ const lastFields = record<Pick<ClaimImage, "slots" | "queueOrder" | "revocation"
   revocation: added(array(record<Revocation>({ until: count, note, isGone: flag }))),
 });
 
-/**
- * Encodes an image record. `version` is the lock machine version, which limits the encoding to what every
- * member can read. The result may share the packer's buffer: copy the result to retain it.
- */
-export function encodeImageRecord(image: ImageRecord, version = notesVersion): Uint8Array {
+/** Encodes an image record. The result may share the packer's buffer: copy the result to retain it. */
+export function encodeImageRecord(image: ImageRecord): Uint8Array {
   const row: Row = [];
   anyRecord.write(image, row);
   if (image.kind === "claim") {
     const { terms: own } = image;
     middleTerms.write(own, row);
-    if (version >= notesVersion || own.latestNumber !== undefined) secondLayoutTerms.write(own, row);
+    secondLayoutTerms.write(own, row);
     lastFields.write(image, row);
   }
   return packRow(row);
@@ -316,8 +312,8 @@ export function decodeImageRecord(source: Source): ImageRecord {
 }
 
 /**
- * Two layouts for the trailing fields of a claim record were released under the same format number, and both
- * occur before version 8:
+ * Two layouts for the trailing fields of a claim record were released under the same format number. Only the
+ * second is still written:
  *
  *    first    slots (array)           turn (integer)   revocation (array)
  *    second   latestNumber (integer)  slots (array)    turn (integer)       revocation (array)

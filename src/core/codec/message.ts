@@ -184,18 +184,6 @@ export function encodeMessage(message: PeerMessage): Uint8Array {
 }
 
 /**
- * Returns the message in a form that a peer with this protocol minor version can decode, or undefined if it has
- * no such form. A peer closes the connection on an unknown type or field.
- */
-export function forMinorVersion(minor: number, message: PeerMessage): PeerMessage | undefined {
-  if (minor < 3 && message.kind === "clock") return undefined;
-  if (minor < 2 && (message.kind === "keys-request" || message.kind === "keys")) return undefined;
-  if (minor >= 1) return message;
-  if (message.kind === "health") return undefined;
-  return message.kind === "heartbeat" ? { ...message, uncappedCommit: undefined } : message;
-}
-
-/**
  * Decodes a message. Throws only DecodeError. Do not modify `bytes` afterwards, because entry data and
  * snapshot parts are views into it.
  */

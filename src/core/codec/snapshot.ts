@@ -78,14 +78,12 @@ export class SnapshotEncoder {
   #records = 0;
   #pending: Uint8Array[] = [];
   #pendingBytes = 0;
-  #version = 1;
 
   /**
    * Returns the header chunk. `version` is the lock machine version that applies to the entries after the
    * snapshot.
    */
   begin({ clusterId, last, configuration }: SnapshotHeader, version = 1): Uint8Array {
-    this.#version = version;
     const row: Row = [magic, snapshotFormat, version, clusterId];
     boundary.write(last, row);
     row.push([configuration.index, encodeConfiguration(configuration.configuration)]);
@@ -95,7 +93,7 @@ export class SnapshotEncoder {
   /** Adds a record. If that fills the current chunk, returns the chunk for the caller to write. */
   add(record: ImageRecord): Uint8Array | undefined {
     // Copy, because the packer reuses its buffer for the next record.
-    const bytes = encodeImageRecord(record, this.#version).slice();
+    const bytes = encodeImageRecord(record).slice();
     this.#pending.push(bytes);
     this.#pendingBytes += lengthBytes + bytes.length;
     this.#records++;

@@ -4,9 +4,11 @@
  * which gives the holder time to learn of the loss. A barrier left by a shared hold blocks only exclusive
  * claims. See Guarantees §4 and §5.
  */
+
 import { assert, present } from "../../base/assert.ts";
 import { countBarrier } from "./limits/memory-usage.ts";
 import { addTokenUsage } from "./limits/quotas.ts";
+import { oldRulesOf } from "./old-rules.ts";
 import type {
   Barrier,
   Barriers,
@@ -23,7 +25,6 @@ import type {
 } from "./records.ts";
 import { freeSlots } from "./semaphores/slots.ts";
 import { detachStep, detachSteps, stepEnd, stepsEnd } from "./step-leases.ts";
-import { barrierClaimsVersion } from "./versions.ts";
 
 /** Returns the cluster time at which both the barrier's lock-delay and its hand-back period have elapsed. */
 export function barrierEnd({ delayUntil, handBackUntil }: Barrier): number {
@@ -48,7 +49,7 @@ export function raiseBarrier(
   const { fence } = present(claim.grant, "grant of a held claim");
   const { id: claimId, session } = claim;
   const { realm } = session;
-  const isClaimStored = state.version >= barrierClaimsVersion && session.isOneHolder && handBackUntil > 0;
+  const isClaimStored = !oldRulesOf(state).barrierOmitsClaim && session.isOneHolder && handBackUntil > 0;
   const stepsUntil = stepsEnd(state, fence);
   const barrier: Barrier = {
     fence,

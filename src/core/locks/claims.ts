@@ -22,6 +22,7 @@ import { reportAfterRelease } from "./jobs/attempt-ends.ts";
 import { recordStaleRun, staleRunsAmong } from "./jobs/stale-runs.ts";
 import { acknowledgeClaims } from "./limits/acks.ts";
 import { claimsQuota, countSessionClaims, tokenQuota } from "./limits/quotas.ts";
+import { oldRulesOf } from "./old-rules.ts";
 import type { Outcome } from "./outcomes.ts";
 import { namedHolderConflict, ownerConflict } from "./owners.ts";
 import {
@@ -45,7 +46,6 @@ import {
 } from "./resources.ts";
 import { freeSlots } from "./semaphores/slots.ts";
 import { findSession } from "./sessions.ts";
-import { deadlocksVersion } from "./versions.ts";
 
 export function acquire(state: MachineState, command: AcquireCommand, touched: Touched): Outcome {
   const outcome = acquireOrRetry(state, command, touched);
@@ -200,7 +200,9 @@ function acquireNew(
     return { kind: "quota", limit: "waitersPerName", max: waitersPerName };
   const isNewest = rival === undefined || isNewer(claim, rival);
   const deadlock =
-    wouldWait && isNewest && state.version >= deadlocksVersion ? deadlockOf(state, claim, rival) : undefined;
+    wouldWait && isNewest && !oldRulesOf(state).lacksDeadlockDetection
+      ? deadlockOf(state, claim, rival)
+      : undefined;
   const waits = wouldWait && deadlock === undefined;
   if (waits) claim.waitDeadline = state.now + Math.min(command.waitMs, waitMsMax);
   if (waits && staleRuns !== undefined) {

@@ -37,7 +37,7 @@ export interface SemaphoreRequest {
    * capacity.
    */
   readonly capacity: number | undefined;
-  /** True if the claim requests slot numbers for its permits. Undefined before `slotsVersion`. */
+  /** True if the claim requests slot numbers for its permits. Undefined in old entries. */
   readonly isNumbered?: true | undefined;
 }
 
@@ -106,7 +106,7 @@ export interface ForgetClaimsCommand {
   readonly kind: "forget-claims";
   /** How many numbered claims to forget, besides the claims that exceed `rememberedClaims`. */
   readonly count: number;
-  /** How many claims with free-form IDs to forget. Undefined before `forgetFreeFormVersion`. */
+  /** How many claims with free-form IDs to forget. Undefined in old entries. */
   readonly freeFormCount?: number | undefined;
 }
 
@@ -121,12 +121,12 @@ export interface OpenSessionCommand {
   readonly metadata: Metadata;
   /**
    * Realm of the token that opens the session (`realmOf`). Undefined for the initial admin token, for
-   * anonymous callers, and before `sharesVersion`.
+   * anonymous callers, and in old entries.
    */
   readonly realm?: string | undefined;
-  /** True if `ttlMs` is the cluster's default, which may differ for a retry. Undefined before `defaultTtlVersion`. */
+  /** True if `ttlMs` is the cluster's default, which may differ for a retry. Undefined in old entries. */
   readonly isTtlDefault?: boolean | undefined;
-  /** Makes the session a step lease for this hold. Undefined before `stepLeasesVersion`. */
+  /** Makes the session a step lease for this hold. Undefined in old entries. */
   readonly stepOf?: OwnClaim | undefined;
 }
 
@@ -179,7 +179,7 @@ export interface RevokeCommand {
   readonly note: string;
   /** The operator asserts that the holder has stopped working. */
   readonly isGone: boolean;
-  /** Restricts the command to one hold, because a claim ID can be reused. Undefined before `revokeByFenceVersion`. */
+  /** Restricts the command to one hold, because a claim ID can be reused. Undefined in old entries. */
   readonly fence?: number | undefined;
 }
 
@@ -204,17 +204,17 @@ export interface ClaimTerms {
   readonly maxHoldMs: number | undefined;
   /**
    * Minimum time after the grant during which the lock or permits stay unavailable, regardless of when and
-   * how the hold ends. Undefined before `minHoldVersion`.
+   * how the hold ends. Undefined in old entries.
    */
   readonly minHoldMs: number | undefined;
   /**
    * ID of a claim that the session holds. If set, the new claim skips the queue for locks that the session
-   * already holds in shared mode (`isJoined`). Undefined before `severalVersion`.
+   * already holds in shared mode (`isJoined`). Undefined in old entries.
    */
   readonly beside?: string | undefined;
   /**
    * Coalescing key. Among claims for the same resources with the same key, only the newest keeps waiting. The
-   * newest claim inherits the replaced claim's queue position. Undefined before `latestVersion`.
+   * newest claim inherits the replaced claim's queue position. Undefined in old entries.
    */
   readonly latest?: string | undefined;
   /**
@@ -224,7 +224,7 @@ export interface ClaimTerms {
   readonly latestSince?: number | undefined;
   /**
    * Ranks claims with the same `latest` key, for example by build number. The claim with the highest number
-   * keeps waiting, regardless of arrival order. Undefined before `notesVersion`.
+   * keeps waiting, regardless of arrival order. Undefined in old entries.
    */
   readonly latestNumber?: number | undefined;
   /** The requesting thread or task. Without an owner, each claim counts as its own thread. */
@@ -271,17 +271,17 @@ export interface AcquireCommand extends ClaimTerms {
   readonly kind: "acquire";
   readonly sessionId: string;
   readonly claimId: string;
-  /** At least one resource, with distinct names, granted atomically. Exactly one before `severalVersion`. */
+  /** At least one resource, with distinct names, granted atomically. Exactly one in old entries. */
   readonly resources: readonly ResourceRequest[];
   /** 0 is a try-lock. */
   readonly waitMs: number;
-  /** True for a campaign, whose wait is not a sign of contention. Undefined before `jobsVersion`. */
+  /** True for a campaign, whose wait is not a sign of contention. Undefined in old entries. */
   readonly isStandby?: boolean | undefined;
-  /** The numbers of the session's claims that the client will not retry. Undefined before `acksVersion`. */
+  /** The numbers of the session's claims that the client will not retry. Undefined in old entries. */
   readonly acks?: readonly number[] | undefined;
   /**
    * True for a scheduled run (`stale-runs.ts`). `latest` then identifies its schedule, and `latestNumber` is its
-   * scheduled time. Undefined before `staleRunsVersion`.
+   * scheduled time. Undefined in old entries.
    */
   readonly isScheduled?: boolean | undefined;
 }
@@ -296,10 +296,10 @@ export interface ReleaseCommand extends OwnClaim {
   readonly kind: "release";
   /**
    * Exit code of the command that ran under the hold. It is not stored in the state, only in each node's
-   * history. Undefined before `exitCodeVersion`.
+   * history. Undefined in old entries.
    */
   readonly exitCode?: number | undefined;
-  /** Undefined for a plain release, and before `jobsVersion`. */
+  /** Undefined for a plain release, and in old entries. */
   readonly report?: JobReport | undefined;
 }
 
@@ -310,7 +310,7 @@ export interface JobReport {
   readonly exitCode?: number | undefined;
   /** The key of a `once` job, or the number of a `newer` job. */
   readonly key?: string | undefined;
-  /** The end of the work's stderr, or its error's message. Undefined before `attemptsVersion`. */
+  /** The end of the work's stderr, or its error's message. Undefined in old entries. */
   readonly error?: string | undefined;
 }
 
@@ -329,7 +329,7 @@ export interface StartAttemptCommand extends OwnClaim {
   readonly jobsMax: number;
   /** Requires `key` and `overdueAfterMs`. */
   readonly schedule: ScheduledStart | undefined;
-  /** The attempt is due only if this is not done. Undefined with a schedule, and before `jobKeysVersion`. */
+  /** The attempt is due only if this is not done. Undefined with a schedule, and in old entries. */
   readonly marker?: JobMarker | undefined;
 }
 
@@ -372,9 +372,9 @@ export interface StartJobCommand extends OwnClaim {
 export interface ReportJobCommand extends OwnClaim {
   readonly kind: "report-job";
   readonly report: JobReport;
-  /** Undefined before `attemptsVersion`. */
+  /** Undefined in old entries. */
   readonly attemptId?: string | undefined;
-  /** Records the job as done. Requires `attemptId` and a success. Undefined before `jobKeysVersion`. */
+  /** Records the job as done. Requires `attemptId` and a success. Undefined in old entries. */
   readonly marker?: JobMarker | undefined;
   /** The lock on which to record `marker`. May be undefined if the claim has only one. */
   readonly name?: string | undefined;
@@ -406,14 +406,14 @@ export interface WriteNoteCommand extends OwnClaim {
   readonly seen: number | undefined;
   /**
    * Memory budget for all notes, which the leader derives from its heap size. This field, `isKey` and
-   * `replaces` are undefined before `onceVersion`.
+   * `replaces` are undefined in old entries.
    */
   readonly bytesMax?: number | undefined;
-  /** Whether the text is the key of a completed `--once` job. Before `jobKeysVersion`, it also becomes the note. */
+  /** Whether the text is the key of a completed `--once` job. Under `jobKeyIsNote`, it also becomes the note. */
   readonly isKey?: boolean | undefined;
   /** Compare-and-set: write only if the current note equals this string. */
   readonly replaces?: string | undefined;
-  /** The attempt whose success this note records. Undefined before `attemptsVersion`. */
+  /** The attempt whose success this note records. Undefined in old entries. */
   readonly attemptId?: string | undefined;
 }
 
@@ -484,13 +484,13 @@ export interface SetTokenCommand {
   readonly expiresWallMs: number | undefined;
   /**
    * Limits on the token's live sessions and claims. Undefined means the default (`limitsOf`). Always
-   * undefined before `sharesVersion`.
+   * undefined in old entries.
    */
   readonly sessionsMax?: number | undefined;
   readonly claimsMax?: number | undefined;
   /**
    * The previous secret stays valid until this time on each node's wall clock. Undefined if it is invalidated
-   * immediately. Always undefined before `sharesVersion`.
+   * immediately. Always undefined in old entries.
    */
   readonly oldSecretUntilWallMs?: number | undefined;
 }

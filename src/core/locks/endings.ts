@@ -4,6 +4,7 @@
  * them after handling all of this step's expirations. See Guarantees §1 rules 4 and 6, §3 (no ghost grants)
  * and §4 (lock-delay, hand-back).
  */
+
 import { assert, present } from "../../base/assert.ts";
 import { raiseBarrier } from "./barriers.ts";
 import type { JobReport } from "./commands.ts";
@@ -19,6 +20,7 @@ import {
 import { addTokenUsage } from "./limits/quotas.ts";
 import { unindexClaim } from "./live-claims.ts";
 import { endReservations } from "./notes/note-store.ts";
+import { oldRulesOf } from "./old-rules.ts";
 import {
   type Claim,
   type ClaimEndReason,
@@ -37,7 +39,6 @@ import { claimRejectionOf, leaveHolders, leaveQueue } from "./resources.ts";
 import { freeSlots } from "./semaphores/slots.ts";
 import { detachSteps } from "./step-leases.ts";
 import { addTombstone, markLost } from "./tombstones.ts";
-import { delayedHandBackVersion, namesVersion, unseenGrantsVersion } from "./versions.ts";
 
 const noResources: readonly ClaimedResource[] = [];
 
@@ -94,7 +95,7 @@ export function handBackEnd(
   const { expiresAt } = claim.session;
   // `kill-gone-session` has already ended the lease.
   const isDelayed =
-    state.version >= delayedHandBackVersion && end.reason !== "max-hold" && expiresAt > end.at;
+    !oldRulesOf(state).handBackEndsWithLease && end.reason !== "max-hold" && expiresAt > end.at;
   return expiresAt + (isDelayed ? lockDelayOf(state, claim) : 0);
 }
 
@@ -159,8 +160,8 @@ export function endSessionIfDue(state: MachineState, session: Session, touched: 
  * Returns true for the session of a named holder, which is shared by every client that passes the same name
  * (Guarantees §9).
  */
-export function isNamedHolderSession({ version }: MachineState, sessionId: string): boolean {
-  return version >= namesVersion && /^as\.([0-9a-f]{40}|[A-Za-z0-9+/]{43}=)$/.test(sessionId);
+export function isNamedHolderSession(state: MachineState, sessionId: string): boolean {
+  return !oldRulesOf(state).lacksNamedHolders && /^as\.([0-9a-f]{40}|[A-Za-z0-9+/]{43}=)$/.test(sessionId);
 }
 
 // ---- ending sessions and claims ---------------------------------------------------------------------------
@@ -292,7 +293,7 @@ export function endClaim(
   // Keep reporting the ended claim to a live session until the session acknowledges it. An ended session is
   // told only that the session itself has ended.
   // A named holder would take a notification for a loss, although none of its clients has worked under the grant.
-  const isNoLoss = state.version >= unseenGrantsVersion && session.isOneHolder;
+  const isNoLoss = !oldRulesOf(state).unseenGrantIsLoss && session.isOneHolder;
   const mustNotify = isHandedBack || isHolderGone || (details.isUndelivered === true && !isNoLoss);
   if (mustNotify && session.end === undefined) {
     session.unseenEnds.push(claim);

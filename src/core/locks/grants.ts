@@ -3,12 +3,14 @@
  * granted while a barrier blocks it. Every queue scan first ends the expired claims, because the deadline
  * sweep may have stopped early. See Guarantees §1 rule 4, §3–5.
  */
+
 import { assert } from "../../base/assert.ts";
 import { barrierMode, freePermits } from "./barriers.ts";
 import { Heap } from "./collections/heap.ts";
 import { endClaim, endClaimIfDue } from "./endings.ts";
 import { indexClaim, unindexClaim } from "./live-claims.ts";
 import { grantCandidates, nextGrantable, pruneAwake, waitersIn, wake } from "./next-claims.ts";
+import { oldRulesOf } from "./old-rules.ts";
 import { servedBy } from "./owners.ts";
 import {
   type Claim,
@@ -21,7 +23,6 @@ import {
 } from "./records.ts";
 import { dropIfIdle, isGrantable, joinHolders, joinQueue, leaveQueue } from "./resources.ts";
 import { assignSlots } from "./semaphores/slots.ts";
-import { allQueuesVersion } from "./versions.ts";
 
 /** Adds a new claim to the queue of each of its resources, at the tail or before the given claims. */
 export function enqueue(
@@ -149,9 +150,8 @@ function grantUntilDue(state: MachineState, touched: Touched): boolean {
     next.add(claim);
     if (!isBehind || Math.min(claim.session.expiresAt, ownDeadline(claim)) > state.now) return;
     isAnyDue = true;
-    // Preserve the behavior of earlier versions, which left grantable claims in the other queues waiting
-    // until another command touched their resource.
-    if (state.version < allQueuesVersion) touched.add(resource);
+    // The old rule leaves grantable claims in the other queues waiting until another command touches their resource.
+    if (oldRulesOf(state).dueClaimStallsQueues) touched.add(resource);
   };
   touched.forEach(addNextOf);
   let isAnyServed = false;
@@ -170,7 +170,7 @@ function grantUntilDue(state: MachineState, touched: Touched): boolean {
   }
   const isDone = !isAnyDue && !isAnyServed;
   // This round's grants may have unblocked a claim in any of these queues.
-  if (!isDone && state.version >= allQueuesVersion)
+  if (!isDone && !oldRulesOf(state).dueClaimStallsQueues)
     for (const resource of queues.keys()) touched.add(resource);
   return isDone;
 }

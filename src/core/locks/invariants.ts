@@ -3,6 +3,7 @@
  * tests and the simulator. Cheap invariants are asserted where they could be violated (`grants.ts`). The
  * numbers refer to docs/concepts/guarantees.md.
  */
+
 import { assert } from "../../base/assert.ts";
 import { barrierEnd } from "./barriers.ts";
 import { isLinked } from "./deadlocks/wait-index.ts";
@@ -14,6 +15,7 @@ import {
   sessionTextLength,
 } from "./limits/memory-usage.ts";
 import { checkTokenUsage } from "./limits/quotas.ts";
+import { oldRulesOf } from "./old-rules.ts";
 import { ownerOf } from "./owners.ts";
 import { enqueuedRevision, grantedRevision } from "./packed/claim-rows.ts";
 import { listsOf } from "./packed/session-claims.ts";
@@ -31,7 +33,6 @@ import {
 } from "./records.ts";
 import { claimedPartOf, isClear, isGrantable } from "./resources.ts";
 import { slotsOf } from "./semaphores/slots.ts";
-import { allQueuesVersion } from "./versions.ts";
 
 /** Throws InvariantError if the state violates an invariant. Takes time linear in the size of the state. */
 export function checkLockState(state: MachineState): void {
@@ -232,7 +233,11 @@ function checkLive(state: MachineState, claim: Claim): void {
   // missed some grants.
   const isDue = Math.min(session.expiresAt, ownDeadline(claim)) <= state.now;
   const isMissed =
-    state.version >= allQueuesVersion && !isHeld && state.budgetLeft > 0 && !isDue && isGrantable(claim);
+    !oldRulesOf(state).dueClaimStallsQueues &&
+    !isHeld &&
+    state.budgetLeft > 0 &&
+    !isDue &&
+    isGrantable(claim);
   assert(!isMissed, "a free resource must be granted to the next waiter", details);
 }
 

@@ -4,6 +4,7 @@
  * that never ends. A key's value is its hold's metadata, and its lease is the hold's `maxHoldMs`
  * (docs/reference/redis.md).
  */
+
 import { assert, present } from "../../base/assert.ts";
 import { trimName } from "../../base/trim-name.ts";
 import { newClaim } from "./claims.ts";
@@ -13,6 +14,7 @@ import { endDueIn, quotaAfterSweep } from "./expiry.ts";
 import { enqueue, maybeGrant } from "./grants.ts";
 import { claimsQuota } from "./limits/quotas.ts";
 import { indexClaim, unindexClaim } from "./live-claims.ts";
+import { oldRulesOf } from "./old-rules.ts";
 import type { Outcome } from "./outcomes.ts";
 import {
   type Claim,
@@ -26,7 +28,6 @@ import {
 import { createLock } from "./resources.ts";
 import { insertSession } from "./sessions.ts";
 import { limitsOf } from "./settings.ts";
-import { sharesVersion, trimmedNamesVersion } from "./versions.ts";
 
 /** Later than any deadline. */
 const neverMs = 2 ** 52;
@@ -65,7 +66,7 @@ function quotaFor(state: MachineState, added: number): Outcome | undefined {
   const keys = state.sessions.get(keysSessionId)?.claims.size ?? 0;
   // The lock machine does not know which access token created a key. So if any tokens exist, the default
   // per-token claim limit applies to all keys combined.
-  const isShared = state.version >= sharesVersion && state.tokens.size > 0;
+  const isShared = !oldRulesOf(state).keysHaveNoTokenQuota && state.tokens.size > 0;
   const keysMax = isShared ? limitsOf(settings).claims : claims;
   if (keys + added > keysMax) return { kind: "quota", limit: "claims", max: keysMax };
   return claimsQuota(state, added);
@@ -83,7 +84,7 @@ function isApplicable(state: MachineState, { name, seen, effect }: KeyChange): b
   // Reject a new key with an untrimmed name, which the leader may have chosen just before the lock machine
   // version was raised. The leader then retries with the escaped name.
   if (resource === undefined && effect === "new")
-    return state.version < trimmedNamesVersion || trimName(name) === name;
+    return oldRulesOf(state).keyAndNoteNamesAreUntrimmed || trimName(name) === name;
   const isUncontended = resource?.kind === "lock" && resource.queue.size + resource.barriers.size === 0;
   return holder !== undefined && isKey(holder) && (effect !== "new" || isUncontended);
 }

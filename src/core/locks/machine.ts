@@ -11,6 +11,7 @@
  * Pure and deterministic: the same entries produce byte-identical state on every replica (Guarantees rules 4,
  * 7, I12). It reads no clock, randomness or configuration, only the entry and the state.
  */
+
 import { assert, present, unreachable } from "../../base/assert.ts";
 import { compareStrings } from "../../base/order.ts";
 import { acquire, cancel, release, shrink } from "./claims.ts";
@@ -26,6 +27,7 @@ import { deleteToken, setToken } from "./limits/tokens.ts";
 import { withResolvedNames } from "./names.ts";
 import { removeNotes, reserveNote, writeNote } from "./notes/lock-notes.ts";
 import { separateKeysFromNotes, trimNoteNames } from "./notes/note-store.ts";
+import { type OldRules, oldRulesOf } from "./old-rules.ts";
 import type { Outcome } from "./outcomes.ts";
 import type { ClaimChange, LiveResource, MachineState, Touched } from "./records.ts";
 import { endHandBack, revoke } from "./revoke.ts";
@@ -33,12 +35,10 @@ import { deleteSemaphore, setSemaphore } from "./semaphores/semaphores.ts";
 import { closeSession, keepAlive, killSession, migrateNamedHolders, openSession } from "./sessions.ts";
 import { settingErrorsOf } from "./settings.ts";
 import { migrateLostHolders } from "./tombstones.ts";
-import { allQueuesVersion, jobKeysVersion, oneHolderVersion, trimmedNamesVersion } from "./versions.ts";
 
 /**
  * The newest lock machine version. Any change to the effect of an entry must increment this version. The
- * change must also keep the old behavior while `state.version` is lower
- * (docs/internals/decisions.md#7-versions-and-rolling-upgrades).
+ * old behavior stays for lower versions, under a flag in `old-rules.ts`.
  */
 export const newestVersion = 15;
 
@@ -92,8 +92,7 @@ export function apply(state: MachineState, entry: AppliedEntry, known = newestVe
   state.changes = [];
   // Even for an empty set, `clear` allocates.
   if (state.settled.size > 0) state.settled.clear();
-  // Before version 3, a membership change gave sessions the same grace period as a leader change (rule 6).
-  const isNoop = entry.isConfiguration === true && state.version >= 3;
+  const isNoop = entry.isConfiguration === true && !oldRulesOf(state).membershipGivesGrace;
   const outcome = isNoop ? ({ kind: "done" } as const) : applyCommand(state, command);
   return { outcome, changes: state.changes };
 }
@@ -211,14 +210,15 @@ function bootstrap(state: MachineState, command: BootstrapCommand): Outcome {
 }
 
 function raiseVersion(state: MachineState, version: number, touched: Touched): Outcome {
-  // Earlier versions may have left grantable claims waiting.
-  if (state.version < allQueuesVersion && version >= allQueuesVersion)
-    for (const resource of resourcesWithWaiters(state)) touched.add(resource);
-  if (state.version < trimmedNamesVersion && version >= trimmedNamesVersion) trimNoteNames(state);
-  if (state.version < jobKeysVersion && version >= jobKeysVersion) separateKeysFromNotes(state);
   // Two leaders may each have proposed a version, and the later entry may carry the lower one.
-  state.version = Math.max(state.version, version);
-  if (state.version >= oneHolderVersion) migrateNamedHolders(state);
+  const raised = Math.max(state.version, version);
+  const [before, after] = [oldRulesOf(state), oldRulesOf({ version: raised })];
+  const ends = (rule: keyof OldRules): boolean => before[rule] && !after[rule];
+  if (ends("dueClaimStallsQueues")) for (const resource of resourcesWithWaiters(state)) touched.add(resource);
+  if (ends("keyAndNoteNamesAreUntrimmed")) trimNoteNames(state);
+  if (ends("jobKeyIsNote")) separateKeysFromNotes(state);
+  state.version = raised;
+  if (!after.namedHolderWaitsOnce) migrateNamedHolders(state);
   migrateLostHolders(state);
   return { kind: "done" };
 }

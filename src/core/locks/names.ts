@@ -1,10 +1,11 @@
 /**
  * Resolves a name with surrounding whitespace to its lock or semaphore (docs/reference/http-api.md, Names).
  */
+
 import { trimName } from "../../base/trim-name.ts";
 import type { Command } from "./commands.ts";
+import { oldRulesOf } from "./old-rules.ts";
 import { type Claim, isKey, type LiveLock, type MachineState, type ReadableState } from "./records.ts";
-import { oneHolderVersion, trimmedNamesVersion } from "./versions.ts";
 
 /**
  * Returns the trimmed name, unless a resource with the untrimmed name exists. Earlier versions treated
@@ -13,13 +14,15 @@ import { oneHolderVersion, trimmedNamesVersion } from "./versions.ts";
  * with the untrimmed name is ignored, because otherwise two requests for the same name could get different
  * locks.
  */
-export function resolveResourceName({ version, resources }: ReadableState, name: string): string {
+export function resolveResourceName(state: ReadableState, name: string): string {
   const trimmed = trimName(name);
-  if (trimmed === name || version < oneHolderVersion) return name;
-  const untrimmed = resources.get(name);
+  if (trimmed === name || oldRulesOf(state).resourceNamesAreUntrimmed) return name;
+  const untrimmed = state.resources.get(name);
   if (untrimmed === undefined) return trimmed;
   const holder = untrimmed.holders.first();
-  return version >= trimmedNamesVersion && holder !== undefined && isKey(holder) ? trimmed : name;
+  return !oldRulesOf(state).keyAndNoteNamesAreUntrimmed && holder !== undefined && isKey(holder)
+    ? trimmed
+    : name;
 }
 
 /** Returns the command with its resource names resolved. */

@@ -623,7 +623,7 @@ export interface LockNote {
    */
   readonly reserved?: number | undefined;
   /**
-   * True for a progress note, which a running job wrote after reserving space. Before `jobKeysVersion`, every
+   * True for a progress note, which a running job wrote after reserving space. Under the old rule `jobKeyIsNote`, every
    * other note counts as a job key. Undefined from that version on.
    */
   readonly isProgress?: boolean | undefined;

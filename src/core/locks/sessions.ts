@@ -3,6 +3,7 @@
  * nor expire a session (etcd #12528, #15247), because these operations take effect only through applied log
  * entries. See Guarantees §1 rules 3–6, §2.
  */
+
 import { present } from "../../base/assert.ts";
 import { acknowledgeEnd, clearHandBack, confirmStep, extendHandBack } from "./barriers.ts";
 import {
@@ -18,6 +19,7 @@ import { countTtl, endSession, isLost, isNamedHolderSession, rememberEnded } fro
 import { endDueAround, endDueOf, quotaAfterSweep } from "./expiry.ts";
 import { countSession, countUnseenEnd } from "./limits/memory-usage.ts";
 import { addTokenUsage, tokenOfRealm, tokenQuota } from "./limits/quotas.ts";
+import { oldRulesOf } from "./old-rules.ts";
 import type { KeepAliveOutcome, Outcome, SessionEnded, SessionUnknown } from "./outcomes.ts";
 import { indexOwner } from "./owners.ts";
 import {
@@ -32,7 +34,6 @@ import {
 import { grantedTtlMs } from "./settings.ts";
 import { detachSteps, stepsPerHoldMax } from "./step-leases.ts";
 import { addTombstone, lostHoldersQuota, markLost, removeTombstone } from "./tombstones.ts";
-import { oneHolderVersion } from "./versions.ts";
 
 type SessionLookup = Session | SessionEnded | SessionUnknown;
 
@@ -174,7 +175,7 @@ export function migrateNamedHolders(state: MachineState): void {
 }
 
 function isOneHolder(state: MachineState, sessionId: string): boolean {
-  return state.version >= oneHolderVersion && isNamedHolderSession(state, sessionId);
+  return !oldRulesOf(state).namedHolderWaitsOnce && isNamedHolderSession(state, sessionId);
 }
 
 /**

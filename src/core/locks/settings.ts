@@ -3,8 +3,7 @@
  * settings from its cluster file. After that, the settings are part of the state and change only through
  * commands. Replicas with different files therefore still agree (Guarantees rule 8).
  */
-
-import { namesVersion } from "./versions.ts";
+import { floorVersion, oldRulesOf } from "./old-rules.ts";
 
 /** Default and inclusive range of a setting. `doc` is one sentence for help and documentation. */
 export interface SettingBounds {
@@ -110,11 +109,12 @@ export interface SettingError {
 }
 
 /** Validates the settings for a lock machine version. Returns an empty list if they are valid. */
-export function settingErrorsOf(settings: Settings, version = namesVersion): readonly SettingError[] {
+export function settingErrorsOf(settings: Settings, version = floorVersion): readonly SettingError[] {
   const errors: SettingError[] = [];
   for (const name of settingNames) {
     const { min } = settingBounds[name];
-    const max = name === "ttlMsMax" && version < namesVersion ? dayMs : settingBounds[name].max;
+    const max =
+      name === "ttlMsMax" && oldRulesOf({ version }).ttlIsAtMostOneDay ? dayMs : settingBounds[name].max;
     const value = settings[name];
     if (value < min || value > max)
       errors.push({ name, what: `must be from ${min} to ${max}, got ${value}` });

@@ -2,17 +2,18 @@
  * Remembers ended sessions. A named holder with an unacknowledged loss is kept apart from the others,
  * for as long as its next step can come, so that no number of other sessions can displace it. See Guarantees §2, §9.
  */
+
 import { present } from "../../base/assert.ts";
 import { countSession, countTombstone, realmOfSession } from "./limits/memory-usage.ts";
+import { oldRulesOf } from "./old-rules.ts";
 import type { Outcome } from "./outcomes.ts";
 import { type MachineState, type Session, tokenNameIn } from "./records.ts";
-import { keptLossesVersion } from "./versions.ts";
 
 /** A realm with this many unacknowledged losses cannot use a new name. Forgetting one would hide it. */
 const lostHoldersMax = 10_000;
 
-function isKeptApart({ version }: MachineState, { end }: Session): boolean {
-  return version >= keptLossesVersion && end?.lost === "untold";
+function isKeptApart(state: MachineState, { end }: Session): boolean {
+  return !oldRulesOf(state).lossesArePruned && end?.lost === "untold";
 }
 
 export function addTombstone(state: MachineState, session: Session): void {

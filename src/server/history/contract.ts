@@ -46,7 +46,7 @@ export interface ClaimRecord extends LiveRecord {
   readonly endedWallMs: number;
   readonly reason: ClaimEndReason;
   readonly exitCode: number | undefined;
-  /** Release 0.4.0 neither writes nor reads the remaining fields. */
+  /** A record of release 0.4.0 lacks the remaining fields. */
   readonly outcome?: JobOutcome | undefined;
   readonly cause?: TerminationCause | undefined;
   readonly jobKey?: string | undefined;

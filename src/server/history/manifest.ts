@@ -15,7 +15,7 @@ const journalFormat = 1;
 
 /** A sequence of segments, of which rotation removes the oldest. */
 export interface Stream {
-  /** Shared streams are `main`, and those of busy consumers `short`. Release 0.4.0 knows only these two. */
+  /** Shared streams are `main`, and those of busy consumers `short`. */
   readonly lane: "main" | "short" | Level;
   readonly isJobs?: true;
   /** The consumer that has the stream to itself. */
@@ -50,7 +50,7 @@ export interface Manifest {
   /** Oldest first. */
   readonly segments: readonly StoredSegment[];
   readonly gaps: readonly Gap[];
-  /** Release 0.4.0 ignores the remaining fields, and drops them when it writes. */
+  /** A journal of release 0.4.0 lacks the remaining fields. */
   readonly totals?: {
     readonly segments: readonly StoredSegment[];
     readonly open: OpenBlocks;

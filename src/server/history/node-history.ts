@@ -54,17 +54,14 @@ export async function openHistory(options: HistoryOptions): Promise<NodeHistory 
 
 interface Peer {
   readonly member: string | undefined;
-  readonly knownVersion: number | undefined;
+  readonly connected: boolean;
   readonly lastContactMs: number | undefined;
 }
-
-/** The lock machine version of the first release that answers history queries from members. */
-const memberQueriesVersion = 11;
 
 /** Returns the members to query. A paused one costs a timeout, so the most recently heard come first. */
 export function historyPeersOf(peers: readonly Peer[]): readonly string[] {
   return peers
-    .filter(({ knownVersion = 0 }) => knownVersion >= memberQueriesVersion)
+    .filter(({ connected }) => connected)
     .sort((a, b) => (a.lastContactMs ?? Infinity) - (b.lastContactMs ?? Infinity))
     .flatMap(({ member }) => member ?? []);
 }

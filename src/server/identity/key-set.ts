@@ -11,7 +11,7 @@ export interface KeySet {
 
 export const noKeys: KeySet = { keys: [], fetchedWallMs: 0 };
 
-/** Every row repeats `fetchedWallMs`, because release 0.4.0 expects a plain list. */
+/** The stored format is a plain list, so every row repeats `fetchedWallMs`. */
 export function encodeKeySet({ keys, fetchedWallMs }: KeySet): readonly JsonObject[] {
   return keys.map(({ jwk, withdrawnWallMs, undoneWallMs }) => ({
     jwk,

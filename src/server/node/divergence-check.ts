@@ -8,13 +8,14 @@
  * it also covers the whole of a small state, whose snapshots come from memory and so would preserve a fault. The
  * snapshots of a large state are rebuilt from the log.
  */
+
 import { createHasher, type Hasher } from "../../base/hash.ts";
 import type { TallyMessage } from "../../core/codec/message.ts";
+import { oldRulesOf } from "../../core/locks/old-rules.ts";
 import type { Outcome } from "../../core/locks/outcomes.ts";
 import type { ClaimChange, MachineState } from "../../core/locks/records.ts";
 import { stateHash } from "../../core/locks/snapshot/hash.ts";
 import { smallWeightMax, weightWithin } from "../../core/locks/snapshot/weight.ts";
-import { wholeStateCheckVersion } from "../../core/locks/versions.ts";
 import { isQuorum } from "../../core/raft/configuration.ts";
 import type { Configuration, LogIndex, MemberId } from "../../core/raft/types.ts";
 
@@ -124,7 +125,7 @@ export class DivergenceCheck {
 }
 
 function isWholeStateCompared(state: Readonly<MachineState>): boolean {
-  return state.version >= wholeStateCheckVersion && weightWithin(state, smallWeightMax) !== undefined;
+  return !oldRulesOf(state).lacksWholeStateCheck && weightWithin(state, smallWeightMax) !== undefined;
 }
 
 function finishHash(span: Hasher, state: Readonly<MachineState>): number {

@@ -21,7 +21,6 @@ import { apply, hasBootstrapped, NewerVersionError, newestVersion } from "../../
 import type { KeepAliveOutcome, Outcome } from "../../core/locks/outcomes.ts";
 import type { Claim, MachineState } from "../../core/locks/records.ts";
 import { smallWeightMax, weightWithin } from "../../core/locks/snapshot/weight.ts";
-import { clockRankVersion, forgetClaimsVersion } from "../../core/locks/versions.ts";
 import { createConfiguration, isReplica, noMembers, replicasWithout } from "../../core/raft/configuration.ts";
 import { Raft } from "../../core/raft/raft.ts";
 import type {
@@ -152,8 +151,6 @@ class Driver implements NodeDriver {
       isLogBlocked: () => this.#logFullness() === "exhausted" && !this.#snapshots.isCurrent,
       isServing: () => this.isServing,
       memoryFullness: () => fullnessOf(this.#state, options.limits),
-      doAllReportMemory: () => this.#state.version >= forgetClaimsVersion,
-      doAllRankClockFirst: () => this.#state.version >= clockRankVersion,
       broadcast: (report) => this.#broadcast(report),
     });
     this.#toApply = new ApplyQueue({

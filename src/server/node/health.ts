@@ -24,10 +24,6 @@ export interface HealthDeps {
   readonly isServing: () => boolean;
   /** The used fraction of the memory budget. */
   readonly memoryFullness: () => number;
-  /** False during an upgrade, when a member that reports no memory problem may have even less room. */
-  readonly doAllReportMemory: () => boolean;
-  /** False during an upgrade, when members that rank differently would pass the leadership back and forth. */
-  readonly doAllRankClockFirst: () => boolean;
   readonly broadcast: (report: HealthReport) => void;
 }
 
@@ -196,15 +192,12 @@ export class HealthMonitor {
   }
 
   #updateRaft(): void {
-    const { config, raft, isServing, doAllReportMemory, doAllRankClockFirst } = this.#deps;
+    const { config, raft, isServing } = this.#deps;
     const hasCommonTime = (voter: MemberId): boolean =>
       this.#isConnected(voter) && !this.reportedBy(voter).includes("clock-offset");
     const isComparable = (code: MemberProblem): boolean =>
-      code === "clock-offset"
-        ? isQuorum(this.#configuration, hasCommonTime)
-        : doAllReportMemory() || memoryLevels.every(({ problem }) => problem !== code);
-    const rankOf = (problems: readonly MemberProblem[]): number =>
-      rankFor(problems.filter(isComparable), doAllRankClockFirst());
+      code !== "clock-offset" || isQuorum(this.#configuration, hasCommonTime);
+    const rankOf = (problems: readonly MemberProblem[]): number => rankFor(problems.filter(isComparable));
     const ranks = new Map(Array.from(this.#reports, ([member, { problems }]) => [member, rankOf(problems)]));
     // A serving leader falls behind only under load, which would follow leadership to the next member.
     const own = this.#reported.filter((problem) => problem !== "behind" || !isServing());

@@ -3,6 +3,7 @@
  * leader's own proposals. There is one instance per leader term. When the term ends, all pending requests get
  * a response and the instance is discarded.
  */
+
 import { assert } from "../../base/assert.ts";
 import { commandBytesMax, decodeCommand, encodeStamped } from "../../core/codec/command.ts";
 import { DecodeError } from "../../core/codec/entry.ts";
@@ -10,9 +11,9 @@ import type { Command, KeepAliveItem } from "../../core/locks/commands.ts";
 import { nextDeadline } from "../../core/locks/expiry.ts";
 import { commandExtraBytes } from "../../core/locks/limits/memory-usage.ts";
 import { hasBootstrapped, timeLogIntervalMs } from "../../core/locks/machine.ts";
+import { floorVersion, oldRulesOf } from "../../core/locks/old-rules.ts";
 import type { KeepAliveOutcome, Outcome } from "../../core/locks/outcomes.ts";
 import type { Claim, ClaimChange, MachineState } from "../../core/locks/records.ts";
-import { raiseFenceVersion } from "../../core/locks/versions.ts";
 import { replicasWithout } from "../../core/raft/configuration.ts";
 import type { Raft } from "../../core/raft/raft.ts";
 import type { LogIndex, ReadReady } from "../../core/raft/types.ts";
@@ -183,11 +184,16 @@ export class LeaderTerm {
     this.#afterTakeover.push(resume);
   }
 
-  /** A version that is due comes first. Otherwise a new cluster would tell its first callers that it is too old. */
+  /**
+   * A version that is due comes first, so no request meets a state below the floor. Above it, a log that accepts no entry
+   * must not block reads.
+   */
   maybeFinishTakeover(): void {
     if (!this.isServing) return;
     if (!this.#hasTakenOver) this.#maybeRaiseVersion();
-    this.#hasTakenOver ||= !this.#isVersionProposed || this.#deps.logFullness() === "exhausted";
+    this.#hasTakenOver ||=
+      !this.#isVersionProposed ||
+      (this.#state.version >= floorVersion && this.#deps.logFullness() === "exhausted");
     if (!this.#hasTakenOver || this.#afterTakeover.length === 0) return;
     for (const resume of this.#afterTakeover.splice(0)) resume();
   }
@@ -401,7 +407,7 @@ export class LeaderTerm {
   /**
    * Raises the cluster version to the newest one that every member supports. Members report their version in
    * the handshake. An upgrade completes only once every node is running the new release, because an offline
-   * member could return with any build.
+   * member could return with any build that the handshake admits.
    */
   #maybeRaiseVersion(): void {
     const { version } = this.#state;
@@ -410,7 +416,7 @@ export class LeaderTerm {
     const known = new Map(this.#host.peers().map((peer) => [peer.member, peer.knownVersion]));
     const { configuration } = this.#raft.status().configuration;
     const others = replicasWithout(configuration, this.#options.raft.self);
-    const common = Math.min(knownVersion, ...others.map((member) => known.get(member) ?? 0));
+    const common = Math.min(knownVersion, ...others.map((member) => known.get(member) ?? floorVersion));
     if (common <= version) return;
     this.#isVersionProposed = true;
     this.#queue.add({ kind: "raise-version", version: common }, () => {
@@ -424,7 +430,7 @@ export class LeaderTerm {
    * serves anyway, and raises the counter when it can.
    */
   #maybeRaiseFence(): void {
-    if (this.#fenceFloor === "proposed" || !this.#isBootstrapped || this.#state.version < raiseFenceVersion)
+    if (this.#fenceFloor === "proposed" || !this.#isBootstrapped || oldRulesOf(this.#state).lacksRaiseFence)
       return;
     const { self } = this.#options.raft;
     const wallMs = agreedWallMs(this.#raft.status().configuration.configuration, (voter) =>

@@ -2,6 +2,7 @@
  * The state's memory budget: what counts against it, whose proposals fit, and when ended claims give way. Only the
  * leader enforces it; followers apply everything.
  */
+
 import type { KeyChange } from "../../core/locks/commands.ts";
 import { forgetCountMax, oldestForgettable } from "../../core/locks/limits/forget-claims.ts";
 import {
@@ -17,8 +18,8 @@ import {
   tokenlessRealm,
 } from "../../core/locks/limits/memory-usage.ts";
 import { noteNameOf } from "../../core/locks/notes/note-store.ts";
+import { oldRulesOf } from "../../core/locks/old-rules.ts";
 import type { ReadableState } from "../../core/locks/records.ts";
-import { forgetClaimsVersion, forgetFreeFormVersion } from "../../core/locks/versions.ts";
 import type { Proposal } from "./contract.ts";
 import type { NodeLimits } from "./host.ts";
 
@@ -78,7 +79,7 @@ function freeFormBytes({ remembered }: ReadableState): number {
  * they get all that is free, and live records displace only the part that `usedBytes` does not count.
  */
 function freeFormBytesMax(state: ReadableState, budgetBytes: number, isQuorumFull = false): number {
-  if (state.version < forgetFreeFormVersion) return Infinity;
+  if (oldRulesOf(state).keepsFreeFormClaims) return Infinity;
   const numberedBytes = Math.min(state.remembered.numberedBytes, reclaimableShareMin * budgetBytes);
   const freeBytes = isQuorumFull ? 0 : budgetBytes - liveBytes(state) - numberedBytes;
   const otherBytes = keptBytes(state) - freeFormBytes(state);
@@ -179,8 +180,8 @@ export function forgetProposals(
   ownBytes: number,
   quorumBudget?: QuorumBudget,
 ): readonly Proposal[] {
-  const { version, settings, remembered } = state;
-  if (version < forgetClaimsVersion || settings === undefined) return [];
+  const { settings, remembered } = state;
+  if (settings === undefined) return [];
   if (remembered.weight > settings.rememberedClaims) return [{ kind: "forget-claims", count: 0 }];
   const budgetBytes = Math.min(ownBytes, quorumBudget?.bytes ?? Infinity);
   const { numberedBytes, numberedSize, size } = remembered;

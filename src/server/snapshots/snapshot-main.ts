@@ -58,10 +58,7 @@ function prefetchEntries(last: LogIndex): EntrySource {
 }
 
 process.once("message", ({ path, order: job, memory }: SnapshotTask) => {
-  if (memory !== undefined) {
-    const checkMemory = watchMemory(memory);
-    paceUnderQuota(memory.nodePid, job.isLate === true, checkMemory);
-  }
+  paceUnderQuota(memory.nodePid, job.isLate === true, watchMemory(memory));
   const ended = (made: SnapshotJobResult): void => send({ kind: "ended", made }, () => process.exit());
   makeSnapshot(snapshotFilesIn(path), job, prefetchEntries(job.header.last.index), ended);
 });

@@ -21,8 +21,7 @@ export interface SnapshotTask {
   /** The path of the snapshot directory, which must exist. */
   readonly path: string;
   readonly order: SnapshotJob;
-  /** Absent if the node still runs 0.4.0, and the package has been replaced under it. */
-  readonly memory?: MemoryLimit;
+  readonly memory: MemoryLimit;
 }
 
 /**

@@ -5,7 +5,9 @@
  * reported as durable. See docs/internals/decisions.md#5-membership and Raft §3.8 (what must survive a
  * restart).
  */
+
 import { type Identity, identityMember, isMember, memberName } from "../../base/identity.ts";
+import { floorVersion } from "../../core/locks/old-rules.ts";
 import type { HandshakeRejectionCode, TransportRejection } from "./contract.ts";
 import { type Hello, type KnownMembers, knownIncarnation, protocolMax, protocolMin } from "./hello.ts";
 import {
@@ -19,6 +21,7 @@ import {
   reinitializedMessage,
   removedMemberMessage,
   rolledBackMessage,
+  unsupportedReleaseMessage,
   wrongClusterMessage,
   wrongNameMessage,
   wrongTargetMessage,
@@ -86,6 +89,8 @@ export function checkHello(hello: Hello, context: HelloContext): HelloVerdict {
   if (hello.name === identity.name && hello.incarnation === identity.incarnation) {
     return reject("duplicate-member", duplicateMemberMessage(hello));
   }
+  if (hello.knownVersion < floorVersion)
+    return reject("outgrown", unsupportedReleaseMessage(identity, hello));
   if (hello.knownVersion < context.version)
     return reject("outgrown", outdatedBuildMessage(hello, context.version));
   if (context.otherBoot === "unknown") return { kind: "probe" };

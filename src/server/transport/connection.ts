@@ -1,15 +1,15 @@
 /**
  * The protocol for one peer connection: a HELLO in each direction, then Raft messages, pings and a goodbye.
  * The dialing side sends its HELLO first, and the accepting side replies with its own HELLO or a rejection.
- * No message is sent or delivered until both sides have accepted: the dialing side confirms with a ping. A
- * peer with protocol minor version 0 receives messages only on connections that it accepted. The owner decides which peers to accept (`admit`).
+ * No message is sent or delivered until both sides have accepted: the dialing side confirms with a ping. The
+ * owner decides which peers to accept (`admit`).
  */
 import type { X509Certificate } from "node:crypto";
 import type { Socket } from "node:net";
 import { performance } from "node:perf_hooks";
 import { identityMember, memberName } from "../../base/identity.ts";
 import { DecodeError } from "../../core/codec/entry.ts";
-import { decodeMessage, encodeMessage, forMinorVersion, type PeerMessage } from "../../core/codec/message.ts";
+import { decodeMessage, encodeMessage, type PeerMessage } from "../../core/codec/message.ts";
 import type { PeerVerification } from "../certs/verify-peer.ts";
 import type { HelloVerdict } from "./checks.ts";
 import type { TransportRejection } from "./contract.ts";
@@ -168,19 +168,13 @@ export class PeerConnection {
 
   /** True if the peer accepts messages on this connection. */
   get canSend(): boolean {
-    return this.#isOpen && (this.direction === "out" || (this.#isConfirmed && this.#isDuplex));
-  }
-
-  get #isDuplex(): boolean {
-    return (this.#hello?.protocolMinor ?? 0) >= 1;
+    return this.#isOpen && (this.direction === "out" || this.#isConfirmed);
   }
 
   /** Sends a Raft message. Returns false if it was dropped. */
   send(message: PeerMessage): boolean {
     if (!this.canSend) return false;
-    const supported = forMinorVersion(this.#hello?.protocolMinor ?? 0, message);
-    if (supported === undefined) return true;
-    const body = encodeMessage(supported);
+    const body = encodeMessage(message);
     // An empty append checks for lost entries, so it must not overtake them.
     const isBulk = message.kind === "append" || message.kind === "snapshot-part";
     return isBulk ? this.#link.sendBulk("raft", body) : this.#link.send("raft", body);
@@ -256,19 +250,15 @@ export class PeerConnection {
         if (this.#isOpen) this.#owner.goodbye(this);
         return this.destroy();
       case "raft": {
-        if (!this.#canReceive) return this.#link.destroy("unexpected Raft message");
+        if (!this.#isOpen) return this.#link.destroy("unexpected Raft message");
         const message = this.#decode(() => decodeMessage(body));
         if (message !== undefined) this.#owner.message(this, message);
         return;
       }
       case "clients":
-        if (!this.#canReceive) return this.#link.destroy("unexpected client traffic");
+        if (!this.#isOpen) return this.#link.destroy("unexpected client traffic");
         return this.#owner.clients(this, Buffer.from(body.buffer, body.byteOffset, body.length).toString());
     }
-  }
-
-  get #canReceive(): boolean {
-    return this.#isOpen && (this.direction === "in" || this.#isDuplex);
   }
 
   #handlePing(body: Uint8Array): void {
@@ -310,7 +300,7 @@ export class PeerConnection {
     if (hello.protocolMinor >= 4) this.#link.pace();
     this.#isOpen = true;
     this.#openedAtMs = performance.now();
-    if (this.direction === "out" && this.#isDuplex) this.ping();
+    if (this.direction === "out") this.ping();
     this.#owner.opened(this);
   }
 

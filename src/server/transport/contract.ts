@@ -127,11 +127,7 @@ export interface TransportMembers {
 
 export interface Transport {
   send(to: MemberId, message: PeerMessage): void;
-  /**
-   * Returns whether `member` serves requests proxied by other members, or undefined while `member` is
-   * disconnected.
-   */
-  takesClients(member: MemberId): boolean | undefined;
+  isConnected(member: MemberId): boolean;
   /**
    * Sends proxied client traffic. Returns false if it was not sent because the member is disconnected or
    * reads too slowly.

@@ -22,9 +22,8 @@ import {
 export const protocolMin = 3;
 export const protocolMax = 3;
 /**
- * Counts the compatible additions to the protocol. Each is used only toward a peer that supports it. Version
- * 1: messages in both directions of a connection, health reports, and the uncapped commit index. Version 2:
- * shared issuer keys. Version 3: wall clock readings and certificate expiry. Version 4: paced links.
+ * Counts the compatible additions to the protocol. Each is used only toward a peer that supports it. Every
+ * admitted peer has version 3, and version 4 adds paced links.
  */
 export const protocolMinor = 4;
 
@@ -80,18 +79,15 @@ export interface Hello {
   readonly knownVersion: number;
   /**
    * The index of the last entry that the sender has applied. A restarted member uses this index to measure
-   * its own lag. 0 if no entry was applied or the field is absent.
+   * its own lag. 0 if no entry was applied.
    */
   readonly revision: number;
-  /** True if the sender's port accepts TLS. False if the field is absent. */
+  /** True if the sender's port accepts TLS. */
   readonly speaksTls: boolean;
-  /**
-   * True if the sender, as leader, serves requests proxied by other members. False if the field is absent.
-   */
+  /** Always true. Release 0.8.0 proxies requests only to a leader that sends this. */
   readonly takesClients: boolean;
-  /** The sender's `protocolMinor`. 0 if the field is absent. */
   readonly protocolMinor: number;
-  /** The sender's package version, for display only. Undefined up to 0.7.0. */
+  /** The sender's package version, for display only. */
   readonly release: string | undefined;
 }
 
@@ -181,7 +177,10 @@ const oneOrZero: Shape<boolean> = {
   read: (fields, what) => fields.integer(what) === 1,
 };
 
-/** The fields that follow the protocol range. A newer build may append more. */
+/**
+ * The fields that follow the protocol range. A newer build may append more. The trailing ones are optional so that an
+ * unsupported release, which lacks them, gets its rejection instead of a closed connection.
+ */
 const body = record<Omit<Hello, keyof IncompatibleHello>>({
   clusterName: matching(/^[^\p{Cc}]{1,256}$/u),
   digest: hex64,

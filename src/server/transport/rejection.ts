@@ -107,6 +107,13 @@ function joinCommands(name: string, verb: "add" | "replace"): string {
   );
 }
 
+export function unsupportedReleaseMessage(self: Identity, hello: Hello): string {
+  return (
+    `${hello.name} runs a release before 0.8.0, which cannot share a cluster with the release of ${self.name}. Its data is intact. ` +
+    "Either roll the cluster to 0.8.0 first, or stop all nodes and start them on the new release; check with: holdfast --version"
+  );
+}
+
 export function outdatedBuildMessage(hello: Hello, version: number): string {
   return (
     `this cluster runs lock machine version ${version}, but the build of ${hello.name} supports only up to ${hello.knownVersion}. Its ` +

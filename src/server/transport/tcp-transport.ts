@@ -299,8 +299,8 @@ class SocketTransport implements TcpTransport, ConnectionOwner, PeerOwner, Boots
     );
   }
 
-  takesClients(member: MemberId): boolean | undefined {
-    return this.#peers.get(member)?.sender?.hello?.takesClients;
+  isConnected(member: MemberId): boolean {
+    return this.#peers.get(member)?.sender !== undefined;
   }
 
   sendProxied(to: MemberId, text: string): boolean {

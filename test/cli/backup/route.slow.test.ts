@@ -26,7 +26,6 @@ async function startGateway(isProxying: boolean, brokenDownloads = 0): Promise<s
   const server = createServer(({ url = "", headers }, response) => {
     if (!url.startsWith("/locks/")) return void response.writeHead(404).end();
     if (url.endsWith("/backup") && brokenDownloads-- > 0) return void response.destroy();
-    // A follower before 0.5.0 ignores this header for a backup.
     if (!isProxying) delete headers["holdfast-pass-on"];
     request(follower + url.slice("/locks".length), { headers }, (message) => {
       if (message.statusCode === 307) message.headers.location = nowhere;

@@ -41,6 +41,7 @@ const listed = [
     step: "omit a holder's `fence`",
     surface: ["Lock.holders[].fence is now optional", "Semaphore.holders[].fence is now optional"],
   },
+  { step: "Replace `:start-job`", surface: ["POST /v1/claims/{id}:start-job was removed"] },
 ] as const satisfies readonly Break[];
 
 export const breaks: readonly Break[] = listed;

@@ -1,5 +1,4 @@
 import fc from "fast-check";
-import { unpack } from "msgpackr";
 import { describe, expect, it } from "vitest";
 import { crc32 } from "../../../src/base/hash.ts";
 import { createPrng } from "../../../src/base/prng.ts";
@@ -16,6 +15,7 @@ import { ImageReader } from "../../../src/core/locks/snapshot/image-reader.ts";
 import { createConfiguration, jointOf } from "../../../src/core/raft/configuration.ts";
 import { newerVersionFailure } from "../../../src/server/failures.ts";
 import { damageOr, SnapshotReader } from "../../../src/server/node/snapshot-reader.ts";
+import { encodeFirstClaimLayout } from "../../support/first-claim-layout.ts";
 import { check } from "../../support/prop.ts";
 import { scaled } from "../../support/scale.ts";
 import { testSeed } from "../../support/seed.ts";
@@ -290,18 +290,18 @@ describe("the optional trailing fields of a claim record", () => {
     return { ...plain, ...last, terms: { ...plain.terms, latestNumber } };
   });
 
-  it.each([5, 8])("round-trip in every combination at version %i", (version) => {
-    const bytes = combinations.map((record) => Buffer.from(encodeImageRecord(record, version)));
+  it("round-trip in every combination", () => {
+    const bytes = combinations.map((record) => Buffer.from(encodeImageRecord(record)));
 
     expect(bytes.map((each) => decodeImageRecord(new Source(each)))).toEqual(combinations);
   });
 
-  it("exclude latestNumber before version 8, because older members do not support it", () => {
-    const record = { ...(combinations[0] as ClaimImage), slots: [[1]], queueOrder: 3 };
+  it("are read from the first layout in every combination", () => {
+    const records = combinations.filter(({ terms }) => terms.latestNumber === undefined);
 
-    const [first, second] = [7, 8].map((version) => unpack(encodeImageRecord(record, version)));
+    const bytes = records.map((record) => Buffer.from(encodeFirstClaimLayout(record)));
 
-    expect(first).toEqual(second.toSpliced(-3, 1));
-    expect(second.slice(-3)).toEqual([null, [[1]], 3]);
+    expect(bytes.map((each) => decodeImageRecord(new Source(each)))).toEqual(records);
+    expect(bytes.at(-1)).not.toEqual(Buffer.from(encodeImageRecord(records.at(-1) as ClaimImage)));
   });
 });

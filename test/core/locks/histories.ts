@@ -11,7 +11,7 @@ import {
   revokeByFenceVersion,
   revokeVersion,
   severalVersion,
-} from "../../../src/core/locks/versions.ts";
+} from "../../support/versions.ts";
 import { type AcquireOptions, TestMachine } from "./test-machine.ts";
 
 export type Step =

@@ -6,8 +6,8 @@ import { isUnsuccessful } from "../../../src/base/job-outcomes.ts";
 import { createPrng, type Prng } from "../../../src/base/prng.ts";
 import type { JobReport } from "../../../src/core/locks/commands.ts";
 import type { JobRun } from "../../../src/core/locks/jobs/job-records.ts";
-import { attemptsVersion, jobsVersion } from "../../../src/core/locks/versions.ts";
 import type { Proposal } from "../../../src/server/node/contract.ts";
+import { attemptsVersion, jobsVersion } from "../../support/versions.ts";
 import { TestMachine } from "./test-machine.ts";
 
 /** `released` is 0.5.0 throughout. `upgrade` mixes clients, and raises the version at a random moment. */

@@ -9,6 +9,7 @@ import { createPrng, type Prng } from "../../../src/base/prng.ts";
 import type { KeyChange, ResourceRequest } from "../../../src/core/locks/commands.ts";
 import { type Claim, isKey, realmOf } from "../../../src/core/locks/records.ts";
 import { stateHash } from "../../../src/core/locks/snapshot/hash.ts";
+import type { Proposal } from "../../../src/server/node/contract.ts";
 import {
   acksVersion,
   attemptsVersion,
@@ -31,8 +32,7 @@ import {
   staleRunsVersion,
   stepLeasesVersion,
   tokensVersion,
-} from "../../../src/core/locks/versions.ts";
-import type { Proposal } from "../../../src/server/node/contract.ts";
+} from "../../support/versions.ts";
 import { TestMachine } from "./test-machine.ts";
 
 const entriesMax = 120;

@@ -27,11 +27,18 @@ async function fill(url: string, token: string): Promise<void> {
   ].entries()) {
     const claim = { sessionId, claimId: `job-attempt-number-${i}` };
     await post(url, "claims", { ...claim, lock }, token);
-    await post(url, `claims/${claim.claimId}:start-job`, { sessionId, overdueAfterMs: 3_600_000 }, token);
+    await post(
+      url,
+      `claims/${claim.claimId}:start-attempt`,
+      { sessionId, attemptId: "attempt-1", overdueAfterMs: 3_600_000 },
+      token,
+    );
     await post(
       url,
       "batch",
-      { operations: [{ op: "release", ...claim, outcome: i < 3 ? "failed" : "succeeded" }] },
+      {
+        operations: [{ op: "release", ...claim, outcome: i < 3 ? "failed" : "succeeded" }],
+      },
       token,
     );
   }

@@ -98,10 +98,10 @@ describe("a gap", () => {
   });
 });
 
-it("queries only connected members of this release, the most recently heard first", () => {
-  const peers = [11, 10, undefined, 11].map((knownVersion, i) => ({
+it("queries only connected members, the most recently heard first", () => {
+  const peers = [true, false, false, true].map((connected, i) => ({
     member: `n${i}`,
-    knownVersion,
+    connected,
     lastContactMs: 9 - i,
   }));
 

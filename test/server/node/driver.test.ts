@@ -454,17 +454,17 @@ describe("the lock machine version", () => {
     };
   };
 
-  it("rises to the highest version that all members support", () => {
-    const fixture = new DriverFixture({ ...three, knownVersion: 4 }).winElection();
+  it("rises to the floor at once, and then to the highest version that all members support", () => {
+    const fixture = new DriverFixture({ ...three, knownVersion: 17 }).winElection();
     const versions: number[] = [];
     for (const peers of [
       [],
-      [peer("n2", 4)],
-      [peer("n2", 4), peer("n3", undefined)],
-      [peer("n2", 1), peer("n3", 4)],
-      [peer("n2", 3), peer("n3", 4)],
-      [peer("n2", 3), peer("n3", 4)],
-      [peer("n2", 9), peer("n3", 9)],
+      [peer("n2", 17)],
+      [peer("n2", 17), peer("n3", undefined)],
+      [peer("n2", 14), peer("n3", 17)],
+      [peer("n2", 16), peer("n3", 17)],
+      [peer("n2", 16), peer("n3", 17)],
+      [peer("n2", 19), peer("n3", 19)],
     ]) {
       fixture.peers = peers;
       fixture.pass(tickMs);
@@ -472,11 +472,12 @@ describe("the lock machine version", () => {
       versions.push(fixture.node.staleView().state.version);
     }
 
-    expect(versions).toEqual([1, 1, 1, 1, 3, 3, 4]);
-    expect(fixture.kinds().filter((kind) => kind === "raise-version")).toHaveLength(2);
+    expect(versions).toEqual([14, 14, 14, 14, 16, 16, 17]);
+    expect(fixture.kinds().filter((kind) => kind === "raise-version")).toHaveLength(3);
     expect(fixture.traced.filter(({ kind }) => kind === "version")).toMatchObject([
-      { version: 3 },
-      { version: 4 },
+      { version: 14 },
+      { version: 16 },
+      { version: 17 },
     ]);
   });
 

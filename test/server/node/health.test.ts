@@ -265,15 +265,11 @@ describe("a serving leader", () => {
     expect(lead(fixture)).toEqual(["leader-unfit", "leader-slow"]);
   });
 
-  it.each([
-    ["steps aside", 12, ["leader-unfit"]],
-    ["stays during an upgrade", 11, []],
-  ])("%s if its memory is full", (_, version, events) => {
-    const fixture = new DriverFixture({ ...three, stateBytes: 1_000, knownVersion: 12 }).winElection();
+  it("steps aside if its memory is full", () => {
+    const fixture = new DriverFixture({ ...three, stateBytes: 1_000 }).winElection();
     fixture.open("s");
-    fixture.propose({ kind: "raise-version", version });
 
-    expect(lead(fixture)).toEqual(events);
+    expect(lead(fixture)).toEqual(["leader-unfit"]);
     expect(fixture.node.status().problems).toEqual(["memory-full"]);
   });
 
@@ -288,17 +284,13 @@ describe("a serving leader", () => {
     expect(lead(fixture)).toEqual(events);
   });
 
-  it.each([
-    ["steps aside", 14, ["leader-unfit"]],
-    ["stays during an upgrade", 13, []],
-  ])("%s if its clock is wrong, and the other member's memory is low", (_, version, events) => {
-    const fixture = new DriverFixture({ ...three, knownVersion: 14 }).winElection();
-    fixture.propose({ kind: "raise-version", version });
+  it("steps aside if its clock is wrong, and the other member's memory is low", () => {
+    const fixture = new DriverFixture(three).winElection();
     fixture.peers = [peerOf("n2"), peerOf("n3")];
     fixture.problems = ["clock-offset"];
     fixture.node.message("n2@1", { kind: "health", problems: ["memory-low"] });
 
-    expect(lead(fixture)).toEqual(events);
+    expect(lead(fixture)).toEqual(["leader-unfit"]);
   });
 
   it("does not step aside for being behind", () => {

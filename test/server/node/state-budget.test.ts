@@ -2,7 +2,6 @@
 import { describe, expect, it } from "vitest";
 import { liveBytes, retainedBytes } from "../../../src/core/locks/limits/memory-usage.ts";
 import { newestVersion } from "../../../src/core/locks/machine.ts";
-import { forgetFreeFormVersion } from "../../../src/core/locks/versions.ts";
 import {
   exceedsBudget,
   exceedsTextLimit,
@@ -12,6 +11,7 @@ import {
   usedBytes,
 } from "../../../src/server/node/state-budget.ts";
 import { TestMachine } from "../../core/locks/test-machine.ts";
+import { forgetFreeFormVersion } from "../../support/versions.ts";
 import { DriverFixture } from "./harness.ts";
 
 const budget = 400_000;
@@ -79,8 +79,8 @@ describe("an access token", () => {
 });
 
 describe("numbered ended claims beyond the budget", () => {
-  function fill(knownVersion: number) {
-    const fixture = new DriverFixture({ stateBytes: 20_000, knownVersion }).lead();
+  function fill() {
+    const fixture = new DriverFixture({ stateBytes: 20_000, knownVersion: newestVersion }).lead();
     fixture.open("s");
     fixture.settle();
     const { state } = fixture.node.staleView();
@@ -94,15 +94,11 @@ describe("numbered ended claims beyond the budget", () => {
   }
 
   it("give way to live claims", () => {
-    const { state, entries } = fill(newestVersion);
+    const { state, entries } = fill();
 
     expect(liveBytes(state) + retainedBytes(state)).toBeLessThan(20_000);
     expect(state.remembered.size).toBeGreaterThan(0);
     expect(entries).toBe(1);
-  });
-
-  it("stay during an upgrade, and reject nothing", () => {
-    expect(fill(11).entries).toBe(0);
   });
 
   it("give way despite the barriers of other claims", () => {

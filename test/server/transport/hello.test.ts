@@ -72,21 +72,27 @@ describe("HELLO validation", () => {
     ],
     ["a wider protocol range", bootstrapped({ protocolMax: 4 }), atBootstrapped, "accept"],
     [
+      "a release before 0.8.0, in a cluster of its own version",
+      bootstrapped({ knownVersion: 13 }),
+      atBootstrapped,
+      "outgrown",
+    ],
+    [
       "a build too old for the lock machine version",
       bootstrapped(),
-      { ...atBootstrapped, version: 2 },
+      { ...atBootstrapped, version: 15 },
       "outgrown",
     ],
     [
       "a build that supports the lock machine version",
-      bootstrapped({ knownVersion: 3 }),
-      { ...atBootstrapped, version: 2 },
+      bootstrapped({ knownVersion: 15 }),
+      { ...atBootstrapped, version: 15 },
       "accept",
     ],
     [
       "a joiner whose build is too old for the lock machine version",
       helloOf(joiningIdentity("n4")),
-      { ...atBootstrapped, version: 2 },
+      { ...atBootstrapped, version: 15 },
       "outgrown",
     ],
     ["another cluster name", bootstrapped({ clusterName: "other" }), atBootstrapped, "wrong-name"],
@@ -241,7 +247,7 @@ describe("HELLO validation", () => {
   it("suggests a remedy and exits with 70 for lost writes, 72 for removal and 78 otherwise", () => {
     const rejected: [Hello, HelloContext][] = [
       [bootstrapped({ protocolMin: 4, protocolMax: 5 }), atBootstrapped],
-      [bootstrapped(), { ...atBootstrapped, version: 2 }],
+      [bootstrapped(), { ...atBootstrapped, version: 15 }],
       [bootstrapped({ clusterName: "other" }), atBootstrapped],
       [bootstrapped({ target: "n3" }), atBootstrapped],
       [bootstrapped({ clusterId: "d".repeat(32) }), atBootstrapped],
@@ -396,16 +402,19 @@ describe("HELLO encoding", () => {
     );
   });
 
-  it("has a release only if the build sends one", () => {
-    expect(decodeHello(packr.pack([...fields, 0, 0, 3, "0.8.0"]))).toMatchObject({ release: "0.8.0" });
-    expect(decodeHello(packr.pack([...fields, 0, 0, 3]))).toMatchObject({ release: undefined });
-  });
+  it("is decoded without the trailing fields, so that the first release learns why it is rejected", () => {
+    const hello = decodeHello(packr.pack([...fields.slice(0, 17), 1])) as Hello;
 
-  it("defaults the revision to 0 for an older build that omits it", () => {
-    const bytesWithRevision = packr.pack(Object.assign([...fields], { 18: 70 }));
-
-    expect(decodeHello(bytesWithRevision)).toMatchObject({ revision: 70 });
-    expect(decodeHello(packr.pack(fields.slice(0, 18)))).toMatchObject({ revision: 0 });
+    expect(checkHello(hello, atBootstrapped)).toMatchInlineSnapshot(`
+      {
+        "kind": "refuse",
+        "rejection": {
+          "code": "outgrown",
+          "exitCode": 78,
+          "text": "n2 runs a release before 0.8.0, which cannot share a cluster with the release of n1. Its data is intact. Either roll the cluster to 0.8.0 first, or stop all nodes and start them on the new release; check with: holdfast --version",
+        },
+      }
+    `);
     expect(() => decodeHello(packr.pack(fields.slice(0, 17)))).toThrow(DecodeError);
   });
 

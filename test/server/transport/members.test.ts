@@ -41,7 +41,7 @@ it("a successful dial is reported, and a peer's advertised address is kept after
   const n2 = await startMember(identityOf("n2"), addresses, { http: "n2.example:80", revision: () => 7 });
   await until(() => events.dialed.mock.calls.length > 0);
   expect(n1.transport.peers()).toMatchObject([
-    { member: n2.id, connected: true, revision: 7, knownVersion: 1 },
+    { member: n2.id, connected: true, revision: 7, knownVersion: 14 },
   ]);
 
   await n2.transport.close();

@@ -5,6 +5,7 @@
 import { createServer, type Server, type Socket } from "node:net";
 import type { Identity, Roster } from "../../../src/base/identity.ts";
 import type { PeerMessage } from "../../../src/core/codec/message.ts";
+import { floorVersion } from "../../../src/core/locks/old-rules.ts";
 import type { MemberId, Message } from "../../../src/core/raft/types.ts";
 import type { MemberAddress } from "../../../src/server/transport/bootstrap-decision.ts";
 import type { TransportRejection } from "../../../src/server/transport/contract.ts";
@@ -83,10 +84,10 @@ export function helloOf(identity: Identity, more: Partial<Hello> = {}): Hello {
     bootId: `boot-${name}`,
     step: 1,
     target: "n1",
-    knownVersion: 1,
+    knownVersion: floorVersion,
     revision: 0,
     speaksTls: false,
-    takesClients: false,
+    takesClients: true,
     protocolMinor: 0,
     release: undefined,
     ...more,
@@ -164,7 +165,7 @@ export async function startMember(
     bootId: `boot-${identity.name}`,
     step: () => 1,
     knowsLeader: () => false,
-    versions: { known: 1, current: () => 1 },
+    versions: { known: floorVersion, current: () => 1 },
     revision: () => 0,
     random: () => 0.5,
     events: {

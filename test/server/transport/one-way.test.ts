@@ -1,7 +1,6 @@
-/** Two members can talk as long as either of them can dial the other, also across releases. */
+/** Two members can talk as long as either of them can dial the other. */
 import { connect, type Socket } from "node:net";
 import { afterEach, describe, expect, it } from "vitest";
-import { decodeMessage, forMinorVersion, type PeerMessage } from "../../../src/core/codec/message.ts";
 import { encodePing } from "../../../src/server/transport/connection.ts";
 import { encodeHello } from "../../../src/server/transport/hello.ts";
 import { Link } from "../../../src/server/transport/link.ts";
@@ -100,69 +99,5 @@ describe("a member that cannot dial its peer", () => {
     server.close();
 
     expect(payloads().sort()).toEqual(["first clients", "first clients", "second raft"]);
-  });
-});
-
-it("a message is sent only to a peer whose protocol minor version includes it", () => {
-  const messages: PeerMessage[] = [
-    { kind: "health", problems: [] },
-    { kind: "keys-request", issuer: "i", isUrgent: false },
-    { kind: "keys", issuer: "i", json: new Uint8Array(0) },
-    { kind: "clock", wallMs: 1, certificateEndMs: undefined },
-  ];
-
-  const sent = [0, 1, 2, 3].map((minor) =>
-    messages.flatMap((one) => forMinorVersion(minor, one)?.kind ?? []),
-  );
-
-  expect(sent).toEqual([
-    [],
-    ["health"],
-    ["health", "keys-request", "keys"],
-    messages.map(({ kind }) => kind),
-  ]);
-});
-
-describe("a peer with protocol minor version 0", () => {
-  const oldHello = encodeHello(helloOf(identityOf("n2"), { protocolMinor: 0 }));
-
-  it("receives neither health reports nor the uncapped commit index", async () => {
-    const members = await freeAddresses(names);
-    const received: PeerMessage[] = [];
-    const server = await listenOn(members[1]?.port as number, (socket) => {
-      const link: Link = new Link(socket, defaultLimits, {
-        frame: (kind, body) => {
-          if (kind === "hello") link.send("hello", oldHello);
-          if (kind === "raft") received.push(decodeMessage(body));
-        },
-        closed: () => {},
-      });
-    });
-    const n1 = await startMember(identityOf("n1"), members);
-    await until(() => isConnected(n1, "n2"));
-    const to = n1.transport.peers()[0]?.member as string;
-
-    n1.transport.send(to, { kind: "health", problems: ["behind"] });
-    n1.transport.send(to, { ...heartbeat(1), uncappedCommit: 9 } as PeerMessage);
-    await until(() => received.length > 0);
-    server.close();
-
-    expect(received).toEqual([heartbeat(1)]);
-  });
-
-  it("is not sent to on the connection that it dialed", async () => {
-    const members = await freeAddresses(names);
-    const n1 = await startMember(identityOf("n1"), members);
-    const frames: string[] = [];
-    const link: Link = new Link(connect(n1.transport.port, "127.0.0.1"), defaultLimits, {
-      frame: (kind) => frames.push(kind) === 1 && link.send("ping", encodePing(1, 1)),
-      closed: () => {},
-    });
-
-    link.send("hello", oldHello);
-    await until(() => frames.includes("pong"));
-
-    expect(isConnected(n1, "n2")).toBe(false);
-    link.destroy();
   });
 });

@@ -212,7 +212,7 @@ describe("the peer listener", () => {
       bootId: "b",
       step: () => 0,
       knowsLeader: () => false,
-      versions: { known: 1, current: () => 1 },
+      versions: { known: 14, current: () => 1 },
       revision: () => 0,
       random: () => 0,
       events: {
@@ -237,14 +237,14 @@ describe("forwarded client messages", () => {
     await until(() => isConnected(n1, "n2") && isConnected(n2, "n1"));
     const messages = ["first", "ü".repeat(300_000), "last"];
 
-    expect(n1.transport.takesClients(n2.id)).toBe(true);
+    expect(n1.transport.isConnected(n2.id)).toBe(true);
     const isSent = messages.map((text) => n1.transport.sendProxied(n2.id, text));
     await until(() => n2.ofClients.length === 3);
     await n2.transport.close();
 
     await until(() => n1.cut.includes(n2.id) && n2.cut.includes(n1.id));
     expect([isSent, n2.ofClients]).toEqual([[true, true, true], messages]);
-    expect(n1.transport.takesClients(n2.id)).toBeUndefined();
+    expect(n1.transport.isConnected(n2.id)).toBe(false);
   });
 });
 
@@ -549,17 +549,17 @@ describe("membership changes over TCP", () => {
 
   it("a waiting joiner is rejected as too old when the cluster version rises", async () => {
     const members = await freeAddresses(all);
-    let version = 1;
-    const n1 = await startMember(founded("n1"), members, { versions: { known: 2, current: () => version } });
+    let version = 14;
+    const n1 = await startMember(founded("n1"), members, { versions: { known: 15, current: () => version } });
     const n4 = await startMember(joiningIdentity("n4"), members);
     await until(() => n1.transport.joiners().length === 1);
 
-    version = 2;
+    version = 15;
     await until(() => n4.refusals.length > 0);
 
     expect(n4.refusals).toMatchObject([{ code: "outgrown", exitCode: 78 }]);
     expect(n4.refusals[0]?.text).toContain(
-      "runs lock machine version 2, but the build of n4 supports only up to 1",
+      "runs lock machine version 15, but the build of n4 supports only up to 14",
     );
     expect(n1.transport.joiners()).toEqual([]);
   });

@@ -2,12 +2,9 @@
  * Checks the rules for named holders after each entry (Guarantees §9). The check is based on the claims'
  * requests, not on the lock machine's owner index.
  */
-import { decodeCommand } from "../../../src/core/codec/command.ts";
 import type { ResourceRequest } from "../../../src/core/locks/commands.ts";
 import type { Outcome } from "../../../src/core/locks/outcomes.ts";
 import type { Claim, MachineState } from "../../../src/core/locks/records.ts";
-import { oneHolderVersion } from "../../../src/core/locks/versions.ts";
-import type { Entry } from "../../../src/core/raft/types.ts";
 import { Violation } from "./recorder.ts";
 
 interface SessionIncarnation {
@@ -17,23 +14,11 @@ interface SessionIncarnation {
 
 export class NamedHolderCheck {
   readonly #lives = new Map<string, SessionIncarnation>();
-  #since: number | undefined;
-
-  /** The first revision at which a named holder's processes count as one holder. */
-  get since(): number {
-    return this.#since ?? Infinity;
-  }
 
   /** Checks the state after an entry. Must be called once per entry. */
-  applied(state: MachineState, entry: Entry, outcome: Outcome): void {
-    if (state.version < oneHolderVersion) return;
-    this.#since ??= state.revision;
+  applied(state: MachineState, outcome: Outcome): void {
     this.#checkTtls(state);
-    if (
-      outcome.kind === "already-waiting" &&
-      isNamedHolderClaim(outcome.claim) &&
-      !this.#isOldDenial(state, entry)
-    )
+    if (outcome.kind === "already-waiting" && isNamedHolderClaim(outcome.claim))
       throw new Violation(
         "names-side-by-side",
         `a process of a named holder was rejected because ${outcome.claim.id} is waiting`,
@@ -45,13 +30,6 @@ export class NamedHolderCheck {
       if (claim.end?.reason === "refused" && isAllFree(state, claim))
         throw new Violation("names-side-by-side", `${claim.id} was rejected although nothing blocks it`);
     }
-  }
-
-  /** A retry gets the original response, even if an older version of the lock machine gave it. */
-  #isOldDenial(state: MachineState, { data }: Entry): boolean {
-    const command = decodeCommand(data);
-    const end = command.kind === "acquire" ? state.table.claim(command.claimId)?.end : undefined;
-    return end !== undefined && end.revision < this.since;
   }
 
   #checkTtls(state: MachineState): void {

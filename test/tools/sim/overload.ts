@@ -6,7 +6,6 @@
  */
 import { queuedStatus } from "../../../src/api/frames.ts";
 import { createPrng, type Prng } from "../../../src/base/prng.ts";
-import { revokeByFenceVersion } from "../../../src/core/locks/versions.ts";
 import type { FaultWorld } from "./faults.ts";
 import type { SimHttpResponse, SimMember } from "./member.ts";
 import type { Plan } from "./plan.ts";
@@ -135,7 +134,6 @@ export class Overload {
       check(response);
       const { fence } = response.body;
       if (response.status !== 200 || this.#isOver) return;
-      if ((this.#world.leader()?.driver?.staleView().state.version ?? 0) < revokeByFenceVersion) return;
       this.#any().send([`POST /v1/hand-backs/${claimId}:end`, { fence, reason: "idle" }, check]);
     };
     this.#any().send(

@@ -7,7 +7,6 @@ import type { Prng } from "../../../src/base/prng.ts";
 import { isUndecided, revisionOf } from "../check/responses.ts";
 import { ClientHttp, post } from "./client-http.ts";
 import type { HttpRequestSent, SimHttpResponse, SimMember } from "./member.ts";
-import type { NamedHolderCheck } from "./named-holder-check.ts";
 import type { NamedHolderModel, StepHold, StepResource } from "./named-holder-model.ts";
 import type { SimNetwork } from "./network.ts";
 import { ClientProcess, type Routine, until } from "./process.ts";
@@ -23,7 +22,6 @@ export interface StepOptions {
   readonly network: SimNetwork;
   readonly recorder: Recorder;
   readonly members: readonly SimMember[];
-  readonly names: NamedHolderCheck;
   /** Locks and semaphores that only pipelines use. */
   readonly lines: readonly string[];
   readonly pools: readonly string[];
@@ -143,14 +141,14 @@ export class PipelineStep {
 
   /** Opens or joins the named holder's session. Returns false if the session is currently unusable. */
   *#open(): Routine<boolean> {
-    const { random, sessionId, names, name } = this.#o;
+    const { random, sessionId, name } = this.#o;
     const ttlMs = this.#o.ttlMs * random.pick([1, 1, 1, 1.25]);
     const sentAtMs = this.#now();
     const opened = yield* this.#sendWithRetry(post("/v1/sessions", { sessionId, ttlMs }));
     if (opened.status === 410) yield* this.#handleSessionEnd(opened);
     // The response may also be 409 until all members support named holders.
     if (opened.status !== 200 && opened.status !== 201) return false;
-    if ((revisionOf(opened) ?? 0) > names.since && Number(opened.body["ttlMs"]) < ttlMs)
+    if (Number(opened.body["ttlMs"]) < ttlMs)
       throw new Violation(
         "names-ttl",
         `${name} requested a TTL of ${ttlMs} ms but got ${opened.body["ttlMs"]} ms`,
@@ -283,9 +281,8 @@ export class PipelineStep {
   }
 
   #randomRequest(run: string): StepRequest {
-    const { random, name, lines, pools, capacity, names } = this.#o;
-    // On older cluster versions, permits always belong to the claim, so request only locks.
-    const kind = random.next() * (names.since < Infinity ? 1 : 0.6);
+    const { random, name, lines, pools, capacity } = this.#o;
+    const kind = random.next();
     if (kind < 0.5) return { fields: { ...this.#randomLockRequest(), owner: name } };
     if (kind < 0.6) {
       const skipped = random.pick(lines);

@@ -168,7 +168,7 @@ export class ProxyNode {
       leader: () => {
         const member = this.leader;
         if (member === undefined || member === name) return undefined;
-        return cluster.connection(this, member) && { member, takesClients: true };
+        return cluster.connection(this, member) && member;
       },
       send: (to, text) => cluster.send(this, to, text),
     };

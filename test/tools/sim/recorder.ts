@@ -19,7 +19,6 @@ import {
   type Session,
 } from "../../../src/core/locks/records.ts";
 import { stateHash } from "../../../src/core/locks/snapshot/hash.ts";
-import { delayedHandBackVersion } from "../../../src/core/locks/versions.ts";
 import type { Entry, LogBoundary } from "../../../src/core/raft/types.ts";
 import type { NodeEvent } from "../../../src/server/node/host.ts";
 import type { StartState } from "../../../src/server/node/snapshot-loader.ts";
@@ -588,8 +587,7 @@ export class Recorder {
         // failover grace.
         const latest = Math.max(until, this.#mayHaveMoved(session, end.revision) ? session.expiresAt : 0);
         const isNamedHolder = end.reason === "revoked" && session.id.startsWith("as.");
-        const isDelayed = state.version >= delayedHandBackVersion && end.reason !== "max-hold";
-        const extraMs = isDelayed ? lockDelayMs : 0;
+        const extraMs = end.reason === "max-hold" ? 0 : lockDelayMs;
         const handBack = isByOthers
           ? {
               until: until + extraMs,

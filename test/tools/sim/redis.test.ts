@@ -1,6 +1,6 @@
 /** Directed simulations with Redis clients. */
 import { expect, it } from "vitest";
-import { keysVersion } from "../../../src/core/locks/versions.ts";
+import { newestVersion } from "../../../src/core/locks/machine.ts";
 import { post } from "./client-http.ts";
 import { takeAll } from "./redis-client.ts";
 import { encodeRedisRequest } from "./redis-connection.ts";
@@ -8,7 +8,7 @@ import { Scene } from "./scene.ts";
 
 it("a Redis script that locks two keys acquires neither if one is in lock-delay", () => {
   const scene = new Scene({ redis: 1 });
-  scene.until(() => scene.state.version >= keysVersion, 10_000);
+  scene.until(() => scene.state.version === newestVersion, 10_000);
   const client = scene.client();
   const sessionId = "session-a-xxxxxxxxxx";
   client.request(post("/v1/sessions", { sessionId, ttlMs: 6_000, lockDelayMs: 5_000 }));

@@ -7,6 +7,7 @@
 import { type Identity, memberId, memberName } from "../../../src/base/identity.ts";
 import { createPrng } from "../../../src/base/prng.ts";
 import { newestVersion } from "../../../src/core/locks/machine.ts";
+import { floorVersion } from "../../../src/core/locks/old-rules.ts";
 import { keysSessionId, type MachineState } from "../../../src/core/locks/records.ts";
 import { defaultSettings, type Settings } from "../../../src/core/locks/settings.ts";
 import { stateHash } from "../../../src/core/locks/snapshot/hash.ts";
@@ -167,7 +168,7 @@ export class World implements FaultWorld {
       keepLines,
       capacity,
       wholeEvery: plan.wholeEvery,
-      onFirstApply: (state, entry, outcome) => this.#names.applied(state, entry, outcome),
+      onFirstApply: (state, _entry, outcome) => this.#names.applied(state, outcome),
     });
     this.history = new HistoryWriter(() => this.scheduler.now);
     this.#resource = new Resource({
@@ -210,8 +211,8 @@ export class World implements FaultWorld {
     const { members, joiners } = this.plan;
     const allMembers = membersOf(members + joiners);
     const initialMembers = membersOf(members);
-    // An upgrade may start from any release.
-    const olderVersion = createPrng(this.seed, "older version").between(1, newestVersion - 1);
+    // An upgrade may start from any supported release.
+    const olderVersion = createPrng(this.seed, "older version").between(floorVersion, newestVersion - 1);
     const roster = Object.fromEntries(initialMembers.map(memberName).map((name) => [name, name]));
     for (const id of allMembers) {
       const name = memberName(id);
@@ -431,7 +432,6 @@ export class World implements FaultWorld {
           network: this.network,
           recorder: this.recorder,
           members: this.members,
-          names: this.#names,
           lines: numbered("line", 3),
           pools: numbered("desk", 2),
           capacity,

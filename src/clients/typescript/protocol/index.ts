@@ -3,8 +3,7 @@
 export { follow, type LongPollGet, orderedChanges, pollChanges } from "./changes.ts";
 export { createClaims, failureOf, noResponseOf } from "./claims.ts";
 export { closeNamed, namedOwnerId, namedSessionId } from "./named-session.ts";
-export { isUnsupported, type NoteHold, olderLeader, writeNote } from "./notes.ts";
-export { sendWithFallback } from "./older-nodes.ts";
+export { type NoteHold, writeNote } from "./notes.ts";
 export {
   type OutcomeReport,
   type ReportLimits,

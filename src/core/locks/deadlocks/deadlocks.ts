@@ -8,6 +8,7 @@
  * visiting them could make the members diverge. It finds the holders and waiters that lead to other resources
  * through an index (`wait-index.ts`), and reads whole queues only once it has reached the new claim's owner.
  */
+import { oldRulesOf } from "../old-rules.ts";
 import { isWaitOf, ownerOf, ownersBlockedBy, servedBy, serves } from "../owners.ts";
 import {
   type Blocker,
@@ -20,7 +21,6 @@ import {
   ownDeadline,
 } from "../records.ts";
 import { blockerOf, claimedPartOf, isExclusive, isJoined } from "../resources.ts";
-import { indexedSearchVersion } from "../versions.ts";
 import { indexHoldsOf, linkedWaitersOf, nestedHoldsOf } from "./wait-index.ts";
 
 /** The search gives up after visiting this many claims. The claim then waits until its deadline as usual. */
@@ -103,7 +103,6 @@ class DeadlockSearch {
   /** If false, the search assumes that the new claim's owner releases all its holds. */
   #isOwnKept = true;
   #visitsLeft: number;
-  /** Earlier versions visit more claims, and so give up on some cycles that the index finds. */
   readonly #isIndexed: boolean;
   readonly #nestedHolds = new Map<LiveResource, Iterable<Claim>>();
 
@@ -112,7 +111,7 @@ class DeadlockSearch {
     this.#claim = claim;
     this.#rival = rival;
     this.#visitsLeft = claim.session.isOneHolder ? namedHolderVisitsMax : visitsMax;
-    this.#isIndexed = state.version >= indexedSearchVersion;
+    this.#isIndexed = !oldRulesOf(state).deadlockSearchIsUnindexed;
   }
 
   /**

@@ -7,9 +7,9 @@ import { ownLiveClaim } from "../claims.ts";
 import type { ReportJobCommand, StartAttemptCommand } from "../commands.ts";
 import { exclusiveLockOf } from "../names.ts";
 import { noteNameOf } from "../notes/note-store.ts";
+import { oldRulesOf } from "../old-rules.ts";
 import type { Outcome } from "../outcomes.ts";
 import type { Claim, MachineState } from "../records.ts";
-import { staleRunsVersion } from "../versions.ts";
 import { endAttempt, endReleased } from "./attempt-ends.ts";
 import { attemptsOf, isOpen, maybeAddAttempt } from "./attempt-store.ts";
 import { combineReport, countManualRun, recordStep } from "./hold-reports.ts";
@@ -36,7 +36,7 @@ export function startAttempt(state: MachineState, command: StartAttemptCommand):
   const rejection = isMonitored ? declareJob(state, claim, name, { ...command, overdueAfterMs }) : undefined;
   const verdict = checkDue(state, name, command);
   if (verdict !== "due" && typeof verdict === "string") {
-    if (known !== undefined && schedule !== undefined && state.version >= staleRunsVersion) {
+    if (known !== undefined && schedule !== undefined && !oldRulesOf(state).staleRunsKeepWaiting) {
       // The leader rejects this run, so it must leave no trace.
       if (previous !== undefined && !isSameSchedule(previous, schedule)) state.jobs.set(name, known);
       else if (verdict === "superseded") countSuperseded(state, name, schedule.wallMs);

@@ -2,10 +2,11 @@
  * Combines the reports on a hold into one, for its history record. Also counts the runs of a job that no attempt
  * ID declares: the attempts of older clients, whose ends are inferred from the hold, and manual runs in old versions.
  */
+
 import { isUnsuccessful } from "../../../base/job-outcomes.ts";
 import type { JobReport } from "../commands.ts";
+import { oldRulesOf } from "../old-rules.ts";
 import type { Claim, ClaimEndReason, MachineState } from "../records.ts";
-import { attemptsVersion, declaredRunsVersion } from "../versions.ts";
 import { attemptsOf } from "./attempt-store.ts";
 import type { Attempt, Job, JobRun } from "./job-records.ts";
 import { runOf, withRun } from "./job-runs.ts";
@@ -73,7 +74,7 @@ function jobOf({ jobs }: MachineState, claim: Claim): Job | undefined {
 }
 
 /**
- * Before `declaredRunsVersion`, a hold's first report, or a failure that follows a success, counts for a job
+ * Under the old rule, a hold's first report, or a failure that follows a success, counts for a job
  * without a schedule.
  */
 export function countManualRun(
@@ -82,7 +83,7 @@ export function countManualRun(
   report: JobReport,
   attempt?: Attempt,
 ): void {
-  if (state.version >= declaredRunsVersion) return;
+  if (!oldRulesOf(state).undeclaredRunsCount) return;
   const job = jobOf(state, claim);
   if (job === undefined || job.schedule !== undefined) return;
   // Beside the job's own attempt, other work is not a rerun.
@@ -109,7 +110,7 @@ function undeclaredRun(
 ): JobRun {
   const { startedWallMs, isManual, attemptId } = run;
   const details = { attemptId, key: report.key, host: session.label, isManual, error: undefined };
-  return runOf(report, startedWallMs, wallMs, version >= attemptsVersion ? details : undefined);
+  return runOf(report, startedWallMs, wallMs, oldRulesOf({ version }).runsOmitDetails ? undefined : details);
 }
 
 /** A later step hides no failure, and a skip hides nothing. */

@@ -44,7 +44,7 @@ export interface SupersededTimes {
 export interface JobRun extends Omit<JobReport, "key" | "error"> {
   readonly startedWallMs: number;
   readonly endedWallMs: number;
-  /** Undefined before `attemptsVersion`. */
+  /** Undefined under the old rule `runsOmitDetails`. */
   readonly details?: RunDetails | undefined;
 }
 

@@ -1,7 +1,8 @@
 /** Tracks the scheduled times for which a job has succeeded and is due. The leader computes the times themselves. */
+
 import type { Occurrence, ScheduledStart } from "../commands.ts";
+import { oldRulesOf } from "../old-rules.ts";
 import type { MachineState } from "../records.ts";
-import { staleRunsVersion } from "../versions.ts";
 import type { Job, JobSchedule } from "./job-records.ts";
 
 /** A recorded time that is further ahead than this came from a wrong clock. */
@@ -22,7 +23,7 @@ export function scheduleAfterStart(
   // The due time moves only if the schedule has changed, and is never postponed while a run is owed.
   const dueWallMs = wallMs <= doneWallMs ? nextWallMs : Math.min(known.dueWallMs, nextWallMs);
   const next = { ...known, expression, timeZone, dueWallMs };
-  const isChange = version >= staleRunsVersion && !isSameSchedule(known, next);
+  const isChange = !oldRulesOf({ version }).staleRunsKeepWaiting && !isSameSchedule(known, next);
   return isChange ? { ...next, inheritedWallMs: doneWallMs } : next;
 }
 

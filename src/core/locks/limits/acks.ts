@@ -5,14 +5,17 @@
  * Deviates: a client lists its finished claims instead of its lowest unfinished one, because one long hold or
  * wait would keep all later claims remembered.
  */
+
 import { present } from "../../../base/assert.ts";
 import { ordinalOf, recordForgotten } from "../endings.ts";
+import { oldRulesOf } from "../old-rules.ts";
 import type { Claim, MachineState, ReadableState, Session } from "../records.ts";
-import { acksVersion } from "../versions.ts";
 
 /** Returns the number with which the client may acknowledge this claim, if it may. */
-export function ackOf({ version }: ReadableState, { id, session, state }: Claim): number | undefined {
-  return version >= acksVersion && state === "ended" ? ordinalOf(session.ref, id) : undefined;
+export function ackOf(state: ReadableState, claim: Claim): number | undefined {
+  return claim.state === "ended" && !oldRulesOf(state).lacksAcks
+    ? ordinalOf(claim.session.ref, claim.id)
+    : undefined;
 }
 
 /**

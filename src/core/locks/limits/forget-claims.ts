@@ -3,12 +3,13 @@
  * the command carries counts. `Session.forgottenUpTo` still rejects a delayed duplicate of a numbered claim. That of a
  * free-form claim is a new claim, which queues like any other (Guarantees §3).
  */
+
 import { present } from "../../../base/assert.ts";
 import type { ForgetClaimsCommand } from "../commands.ts";
 import { forgetBeyond, recordForgotten } from "../endings.ts";
+import { oldRulesOf } from "../old-rules.ts";
 import type { Outcome } from "../outcomes.ts";
 import type { MachineState, ReadableState } from "../records.ts";
-import { forgetFreeFormVersion } from "../versions.ts";
 
 /** The most claims that each of the three steps forgets. The last two also skip up to one row per barrier. */
 export const forgetCountMax = 2_000;
@@ -38,6 +39,8 @@ export function oldestForgettable(
   freeFormCount: number,
 ): readonly string[] {
   const isKept = (fence: number): boolean => barriers.has(fence);
-  const freeForm = version < forgetFreeFormVersion ? [] : remembered.oldestFreeForm(freeFormCount, isKept);
+  const freeForm = oldRulesOf({ version }).keepsFreeFormClaims
+    ? []
+    : remembered.oldestFreeForm(freeFormCount, isKept);
   return [...remembered.oldestNumbered(count, isKept), ...freeForm];
 }

@@ -5,8 +5,10 @@
  * strings can dominate the memory of a large state. The state therefore tracks their total length, and ended
  * claims drop their metadata.
  */
+
 import type { ClaimTerms, Metadata, UnstampedCommand } from "../commands.ts";
 import { keysLengthMax } from "../jobs/once-keys.ts";
+import { oldRulesOf } from "../old-rules.ts";
 import {
   type Barrier,
   type Claim,
@@ -19,7 +21,6 @@ import {
   type Session,
   type Token,
 } from "../records.ts";
-import { bareTombstonesVersion, sharesVersion } from "../versions.ts";
 
 const noMetadata: Metadata = [];
 
@@ -272,17 +273,16 @@ function lengthOf(metadata: Metadata): number {
 }
 
 /**
- * Drops a claim's metadata when the claim ends, because the metadata is never shown again. Before version 4,
- * ended claims kept their metadata.
+ * Drops a claim's metadata when the claim ends, because the metadata is never shown again.
  */
-export function dropMetadata({ version }: MachineState, claim: Claim): void {
-  if (version < sharesVersion || claim.terms.metadata.length === 0) return;
+export function dropMetadata(state: MachineState, claim: Claim): void {
+  if (oldRulesOf(state).endedClaimsKeepMetadata || claim.terms.metadata.length === 0) return;
   claim.terms = { ...claim.terms, metadata: noMetadata };
 }
 
 /** Like `dropMetadata`, for a session. */
-export function dropSessionMetadata({ version }: MachineState, session: Session): void {
-  if (version >= bareTombstonesVersion) session.metadata = noMetadata;
+export function dropSessionMetadata(state: MachineState, session: Session): void {
+  if (!oldRulesOf(state).endedSessionsKeepMetadata) session.metadata = noMetadata;
 }
 
 /**
@@ -290,10 +290,10 @@ export function dropSessionMetadata({ version }: MachineState, session: Session)
  * from the blocking claims, as long as those claims are live.
  */
 export function withoutBlockerMetadata(
-  { version }: MachineState,
+  state: MachineState,
   rejection: ClaimRejection | undefined,
 ): ClaimRejection | undefined {
-  if (version < sharesVersion || rejection === undefined) return rejection;
+  if (oldRulesOf(state).endedClaimsKeepMetadata || rejection === undefined) return rejection;
   const blockedBy = rejection.blockedBy.map((blocker) =>
     blocker.metadata.length === 0 ? blocker : { ...blocker, metadata: noMetadata },
   );

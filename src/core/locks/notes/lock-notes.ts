@@ -13,15 +13,15 @@ import { hasKey, withKey } from "../jobs/once-keys.ts";
 import { noteBytes } from "../limits/memory-usage.ts";
 import { claimsQuota, tokenQuota } from "../limits/quotas.ts";
 import { exclusiveLockOf } from "../names.ts";
+import { oldRulesOf } from "../old-rules.ts";
 import type { Outcome } from "../outcomes.ts";
 import { type Claim, type LiveLock, type LockNote, type MachineState, tokenNameIn } from "../records.ts";
-import { jobKeysVersion, progressNotesVersion } from "../versions.ts";
 import { countsAsKey, erasedNote, isBlank, noteNameOf, storeNote } from "./note-store.ts";
 
 export function writeNote(state: MachineState, command: WriteNoteCommand): Outcome {
   const target = noteTargetOf(state, command);
   if ("kind" in target) return target;
-  const isKeyOnly = command.isKey === true && state.version >= jobKeysVersion;
+  const isKeyOnly = command.isKey === true && !oldRulesOf(state).jobKeyIsNote;
   const outcome = (isKeyOnly ? maybeAddKey : maybeWrite)(state, target, command);
   if (outcome.kind === "noted" && command.attemptId !== undefined)
     recordAttemptKey(state, outcome.claim, command.attemptId);
@@ -71,7 +71,7 @@ function noteAfterWrite(
   { text, isKey }: NoteWrite,
 ): LockNote {
   const isReserved = known.reserved !== undefined;
-  const areKeysApart = state.version >= jobKeysVersion;
+  const areKeysApart = !oldRulesOf(state).jobKeyIsNote;
   // Clearing a note never changes which token is charged, so it cannot exceed a quota.
   if (text === "") return { ...erasedNote(known), keys: areKeysApart || isReserved ? known.keys : undefined };
   return {
@@ -98,9 +98,9 @@ export function reserveNote(
   if ("kind" in target) return target;
   const { claim, known } = target;
   const { text, isKey } = command;
-  const isKeyOnly = isKey && state.version >= jobKeysVersion;
+  const isKeyOnly = isKey && !oldRulesOf(state).jobKeyIsNote;
   // A number is recorded as a plain note under a reservation, so `isProgress` applies only to keys.
-  const isProgress = isKey && known.isProgress === true && state.version >= progressNotesVersion;
+  const isProgress = isKey && known.isProgress === true && !oldRulesOf(state).progressNoteCountsAsKey;
   const isDone = (text === known.text && !isProgress && !isKeyOnly) || (isKey && hasKey(known.keys, text));
   if (isDone && !isRerun) return { kind: "note-reserved", claim, isDone: true };
   // In older versions, the note counts as a key, and this job is about to overwrite it.

@@ -2,19 +2,20 @@
  * Storage for lock notes. Every change goes through this file, which keeps the cluster and per-token usage
  * counters up to date.
  */
+
 import { trimName } from "../../../base/trim-name.ts";
 import { withExtraKey } from "../jobs/once-keys.ts";
 import { noteBytes } from "../limits/memory-usage.ts";
 import { addTokenUsage } from "../limits/quotas.ts";
+import { oldRulesOf } from "../old-rules.ts";
 import type { ClaimedResource, LockNote, MachineState, ReadableState } from "../records.ts";
-import { trimmedNamesVersion } from "../versions.ts";
 
 /**
  * Returns the name under which a lock's note is stored. A lock created before version 7 may still have
  * whitespace around its name.
  */
-export function noteNameOf({ version }: ReadableState, lock: string): string {
-  return version < trimmedNamesVersion ? lock : trimName(lock);
+export function noteNameOf(state: ReadableState, lock: string): string {
+  return oldRulesOf(state).keyAndNoteNamesAreUntrimmed ? lock : trimName(lock);
 }
 
 /** Returns the note as clients see it, or undefined if it is absent or empty. */
@@ -66,7 +67,7 @@ export function trimNoteNames(state: MachineState): void {
   }
 }
 
-/** Before `jobKeysVersion`, a note that no running job wrote marks the job with that key as done. */
+/** Under the old rule `jobKeyIsNote`, a note that no running job wrote marks the job with that key as done. */
 export function countsAsKey({ text, isProgress }: LockNote): boolean {
   return text !== "" && isProgress !== true;
 }

@@ -9,6 +9,7 @@ import { createHasher, type Hasher, hashHex } from "../../../base/hash.ts";
 import { compareStrings } from "../../../base/order.ts";
 import type { JobReport, Metadata } from "../commands.ts";
 import type { Attempt, HoldAttempts, Job, JobRun } from "../jobs/job-records.ts";
+import { oldRulesOf } from "../old-rules.ts";
 import type { PackedHold } from "../packed/held-claims.ts";
 import { listsOf } from "../packed/session-claims.ts";
 import type {
@@ -83,8 +84,7 @@ class ResourceSum {
 
 /** Hashes all state except the resources. Adds the locks of uncontended holds to `sum`. */
 function hashSessions(hasher: Hasher, state: MachineState, sum?: ResourceSum): void {
-  // Omit the version number in version 1, whose hashes were defined before versioning was introduced.
-  if (state.version > 1) hasher.text("version").uint(state.version);
+  if (!oldRulesOf(state).hashOmitsVersion) hasher.text("version").uint(state.version);
   hasher.text(state.clusterId).uint(state.fence).uint(state.now).uint(state.termStart);
   hasher.uint(state.wallMs).uint(state.revision);
   for (const name of settingNames) hasher.uint(state.settings?.[name] ?? -1);

@@ -27,11 +27,8 @@ export interface OtherMembers {
    * stay connected to the follower, which forwards their requests. With 0, HTTP requests are forwarded too.
    */
   readonly redirectedClients: number;
-  /**
-   * Returns the leader's member ID if this node is connected to the leader. `takesClients` is true if the
-   * leader accepts forwarded clients.
-   */
-  leader(): { readonly member: string; readonly takesClients: boolean } | undefined;
+  /** Returns the leader's member ID if this node is connected to the leader. */
+  leader(): string | undefined;
   /**
    * Returns false if the message was not sent. Once a message is sent, either it is delivered or
    * `handlePeerDisconnect` is called on both sides.

@@ -29,7 +29,6 @@ import {
   commonHeaders,
   headersFor,
   jsonType,
-  olderMembers,
   type Problem,
   ProblemError,
   type ProblemFields,
@@ -381,18 +380,6 @@ export class Exchange<Id extends RouteId = RouteId> {
     };
     const realm = (): string => realmOfCaller(this.request.caller);
     this.context.requestQueue.submit(this.requestClass, { realm, handle, reject: handle });
-  }
-
-  /**
-   * Calls `then` if every member supports lock machine version `version`, and rejects the request otherwise.
-   * A member on an older release would crash on a command from that version, and again on every restart.
-   * `what` starts the error message, for example "a note requires".
-   */
-  requireVersion(version: number, what: string, then: (state: View["state"]) => void): void {
-    this.readConfirmed(({ state }) => {
-      if (state.version >= version) return then(state);
-      this.problem(olderMembers(what));
-    });
   }
 
   /**

@@ -1,6 +1,6 @@
 /**
  * The client port. It serves TLS if certificates are configured, but still accepts plaintext connections,
- * either to report that TLS is required or to serve older clients during a migration to TLS. The same limits
+ * either to report that TLS is required or to serve plaintext clients during a migration to TLS. The same limits
  * apply to every protocol (`timeouts.ts`).
  *
  *     socket ─▶ first byte ─▶ TLS ─▶ first byte ─┬▶ the app's HTTP server ─▶ routes

@@ -118,7 +118,7 @@ function memberCaveats({ node, leader, members }: ClusterView): Child {
       ? undefined
       : under(`Only the leader knows each member's lag, and ${node} is not the leader.`, elsewhere),
     members.some(({ release }) => release === undefined)
-      ? under("A member's release is unknown if it is unreachable, or runs 0.7.0 or older.")
+      ? under("A member's release is unknown if it is unreachable.")
       : undefined,
   ];
 }

@@ -113,8 +113,6 @@ class LinkFrom {
   /** The next message to the member, kept until it is sent successfully. */
   #message: string | undefined;
   #isWaiting = false;
-  /** True if the member reports how much its clients have read. Members running older versions do not. */
-  #reportsRead = false;
 
   constructor(
     context: HttpContext,
@@ -133,7 +131,6 @@ class LinkFrom {
     // This node is no longer the leader. The member will discover the new leader and forward its clients'
     // frames to that leader.
     if (this.#isNotLeader) return this.end();
-    this.#reportsRead ||= read !== undefined;
     for (const [id, characters] of read ?? []) {
       const client = this.#clients.get(id);
       if (client !== undefined) client.read = characters;
@@ -209,11 +206,9 @@ class LinkFrom {
    * itself stopped reading, returns at least the limit, so that the ordinary requests of all its clients are
    * throttled.
    */
-  #unread({ responses, produced, read }: RemoteClient): number {
+  #unread({ produced, read }: RemoteClient): number {
     const { responseBytes } = this.#context.limits;
-    const own = this.#reportsRead
-      ? produced - read
-      : responses.reduce((sum, [, text]) => sum + (text?.length ?? 0), 0);
+    const own = produced - read;
     return this.#characters > 2 * responseBytes ? Math.max(own, responseBytes) : own;
   }
 

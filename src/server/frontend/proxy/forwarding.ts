@@ -60,15 +60,12 @@ export interface ForwardedFrames {
   /**
    * Flow control: how many response characters each client has read over this link. The leader stops
    * producing responses for a client that is not reading them. The first message on a link always includes
-   * this field, to announce that the member supports it. Older members omit it.
+   * this field, because a leader of 0.8.0 otherwise applies no flow control.
    */
   readonly read?: readonly (readonly [client: number, characters: number])[];
 }
 
-/**
- * The close code by which the leader reports that it has dropped the link's clients. A member up to 0.5.0 closes
- * each client with it, so it is a valid WebSocket code ("service restart").
- */
+/** The close code by which the leader reports that it has dropped the link's clients. */
 export const linkLostCode = 1012;
 
 /** A client that is connected to this node. */
@@ -215,11 +212,6 @@ export class Forwarding {
     return this.#members.redirectedClients > 0;
   }
 
-  /** True if the leader runs an older version that accepts no forwarded frames. */
-  get mustRedirect(): boolean {
-    return this.#members.leader()?.takesClients === false;
-  }
-
   /** Returns true if a request can be forwarded now, or held until a leader is elected. */
   canForward(holdUntilMs?: number): boolean {
     const serving = this.#findServingNode();
@@ -273,13 +265,12 @@ export class Forwarding {
     const node = this.#context.options.node();
     const nowMs = this.clock.nowMs();
     if (node === undefined) return "here";
-    const leader = node.notLeading() === undefined ? "here" : this.#members.leader();
-    if (leader === undefined) return nowMs - this.#leaderSeenMs < leaderWaitMs ? "electing" : "leaderless";
+    const isHere = node.notLeading() === undefined;
+    const member = isHere ? undefined : this.#members.leader();
+    if (!isHere && member === undefined)
+      return nowMs - this.#leaderSeenMs < leaderWaitMs ? "electing" : "leaderless";
     this.#leaderSeenMs = nowMs;
-    // A leader running an older version does not accept forwarded frames, so clients are redirected to it
-    // instead.
-    if (leader === "here" || !leader.takesClients) return "here";
-    return { member: leader.member, term: node.term };
+    return member === undefined ? "here" : { member, term: node.term };
   }
 
   #poll(): void {

@@ -71,8 +71,7 @@ export class LeaderProxy {
       new ProxiedRequest(exchange, incoming, deps).start(Math.floor(forwarding.clock.nowMs() - arrivedMs));
     };
     const proxy: RequestProxy = {
-      isAvailable: (isLeaderKnown) =>
-        isKeepAlive ? !forwarding.mustRedirect : isLeaderKnown && forwarding.canForward(),
+      isAvailable: (isLeaderKnown) => isKeepAlive || (isLeaderKnown && forwarding.canForward()),
       takeOver: () => redispatch({ ...incoming, handler }),
     };
     return { ...incoming, proxy };

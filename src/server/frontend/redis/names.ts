@@ -8,7 +8,6 @@
 import { lockNameBytesMax, lockNameErrorOf } from "../../../api/names.ts";
 import { trimName } from "../../../base/trim-name.ts";
 import type { ReadableState } from "../../../core/locks/records.ts";
-import { trimmedNamesVersion } from "../../../core/locks/versions.ts";
 import { ErrorReply } from "./reply.ts";
 
 /** Fast path for most keys, which are already valid lock names. Converting other keys is ten times slower. */
@@ -38,9 +37,8 @@ export function lockNameOf(key: string, database: number): string {
  * clients are trimmed. A key that an earlier version stored unescaped keeps that name until it is deleted,
  * because it could otherwise have two holders.
  */
-export function storedNameOf(name: string, { version, resources }: ReadableState): string {
-  if (trimName(name) === name || version < trimmedNamesVersion || resources.get(name) !== undefined)
-    return name;
+export function storedNameOf(name: string, { resources }: ReadableState): string {
+  if (trimName(name) === name || resources.get(name) !== undefined) return name;
   return checked(percentEncode(name, /(?<=^|\/)\s|\s(?=\/|$)/g, "utf8"));
 }
 

@@ -7,7 +7,6 @@
  */
 import { connect, type Socket } from "node:net";
 import { InvariantError } from "../../../base/assert.ts";
-import { keysVersion } from "../../../core/locks/versions.ts";
 import { connectToClientPort } from "../../certs/client-port.ts";
 import {
   type GateOptions,
@@ -98,9 +97,7 @@ export class RedisServer implements OtherProtocol {
       this.#open.add(open);
       socket.on("close", () => this.#open.delete(open));
       socket.setNoDelay(true).setKeepAlive(true, 60_000);
-      socket.setTimeout(leaderWaitMs, () =>
-        this.#end(open, "-TRYAGAIN no leader, or a node is running an older release\r\n"),
-      );
+      socket.setTimeout(leaderWaitMs, () => this.#end(open, "-TRYAGAIN no leader\r\n"));
       this.#timer ??= setInterval(() => this.#checkLeader(), checkEveryMs).unref();
       this.#route(open);
     }
@@ -140,9 +137,7 @@ export class RedisServer implements OtherProtocol {
     const { name, urlOf } = this.#options;
     const leader = this.#leader;
     const url = leader === undefined ? undefined : urlOf(leader);
-    // A new cluster's leader can serve keys only after all members have reported their version.
-    const { version = keysVersion } = this.#options.node()?.leaderView()?.state ?? {};
-    if (leader === undefined || url === undefined || version < keysVersion) return;
+    if (leader === undefined || url === undefined) return;
     open.leader = leader;
     socket.setTimeout(0);
     const address = addressIn(url);

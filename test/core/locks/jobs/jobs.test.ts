@@ -3,7 +3,7 @@ import { describe, expect, it } from "vitest";
 import type { JobReport } from "../../../../src/core/locks/commands.ts";
 import type { Job } from "../../../../src/core/locks/jobs/job-records.ts";
 import { jobStateOf } from "../../../../src/core/locks/jobs/job-state.ts";
-import { declaredRunsVersion } from "../../../../src/core/locks/versions.ts";
+import { declaredRunsVersion } from "../../../support/versions.ts";
 import { type AcquireOptions, TestMachine } from "../test-machine.ts";
 
 const overdueAfterMs = 60_000;

@@ -3,7 +3,7 @@ import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import type { JobMarker } from "../../../../src/core/locks/commands.ts";
 import { attemptsPerHoldMax } from "../../../../src/core/locks/jobs/attempt-store.ts";
-import { jobKeysVersion } from "../../../../src/core/locks/versions.ts";
+import { jobKeysVersion } from "../../../support/versions.ts";
 import { TestMachine } from "../test-machine.ts";
 
 const hold = { sessionId: "s", claimId: "c" };

@@ -119,6 +119,31 @@ describe("a leader that is replaying its log", () => {
   });
 });
 
+it("a leader serves nothing from an older release's log until it has raised the version to the floor", () => {
+  const old = new DriverFixture({ knownVersion: 2 }).lead();
+  old.open(sessionId);
+  old.acquire(sessionId, "c");
+  old.settle();
+  const entries = [...old.stored.values()];
+  const { fixture, send, statuses } = serve(new DriverFixture({ entries, knownVersion: newestVersion }));
+  const versions: number[] = [];
+  const propose = fixture.node.propose.bind(fixture.node);
+  vi.spyOn(fixture.node, "propose").mockImplementation((proposal, reply) => {
+    versions.push(fixture.node.staleView().state.version);
+    propose(proposal, reply);
+  });
+  fixture.isDiskSlow = true;
+  while (fixture.node.notLeading() !== undefined) {
+    fixture.pass(50);
+    if (fixture.node.notLeading() !== undefined) fixture.finishWrite();
+  }
+  send("POST /v1/claims/c:note", { sessionId, note: "notes need version 8" });
+
+  fixture.resumeDisk();
+
+  expect([statuses, versions]).toEqual([[200], [newestVersion]]);
+});
+
 it("the first leader of a cluster raises its version before it handles the held requests", () => {
   const { fixture, send, statuses } = serve(new DriverFixture({ knownVersion: newestVersion }));
   fixture.isDiskSlow = true;

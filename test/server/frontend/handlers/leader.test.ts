@@ -42,7 +42,7 @@ const leaderOnlyRequests = [
   ["POST", "/v1/claims/c:note", { note: "x" }],
   ["POST", "/v1/claims/c:reserve-note", { note: "x" }],
   ["POST", "/v1/claims/c:start-attempt", { attemptId: "attempt-1" }],
-  ["POST", "/v1/claims/c:start-job", { overdueAfterMs: 1_000 }],
+  ["POST", "/v1/claims/c:start-attempt", { attemptId: "attempt-1", overdueAfterMs: 1_000 }],
   ["POST", "/v1/claims/c:report", { outcome: "failed" }],
   ["GET", "/v1/jobs?prefix=a", undefined],
   ["DELETE", "/v1/jobs/a/b", undefined],

@@ -1,7 +1,7 @@
 /** Tests rejections that need a node in a rare state: in an upgrade, bootstrapping, deposed or removed. */
 import { Server } from "node:net";
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from "vitest";
-import * as versions from "../../../../src/core/locks/versions.ts";
+import { floorVersion } from "../../../../src/core/locks/old-rules.ts";
 import type { HttpServerOptions } from "../../../../src/server/frontend/handlers/contract.ts";
 import type { HoldfastNode, View } from "../../../../src/server/node/contract.ts";
 import {
@@ -56,69 +56,21 @@ function withState(fields: Partial<View["state"]>): Partial<HoldfastNode> {
   };
 }
 
-describe("during an upgrade", () => {
-  it.each([
-    ["minHold", versions.minHoldVersion, "POST /v1/claims", { sessionId, lock: "b", minHoldMs: 1_000 }],
-    ["slots", versions.slotsVersion, "POST /v1/semaphores/s:acquire", { sessionId, slots: true }],
-    ["latest", versions.latestVersion, "POST /v1/claims", { sessionId, lock: "b", latest: "web" }],
-    ["revoke", versions.revokeVersion, "POST /v1/claims/c:revoke", { reason: "stuck" }],
-    ["jobs", versions.jobsVersion, "POST /v1/claims/c:start-job", { sessionId, overdueAfterMs: 3_600_000 }],
-    ["longTokenNames", versions.longTokenNamesVersion, `DELETE /v1/tokens/${"t".repeat(100)}`, undefined],
-  ] as const)(
-    "a request that uses %s is proposed only from version %i on",
-    async (_feature, version, line, body) => {
-      const before = await send(withState({ version: version - 1 }), line, body);
-      const after = await send(withState({ version }), line, body);
+it.each([
+  ["once", "POST /v1/claims/c:start-attempt", { sessionId, attemptId: "attempt-1", once: true, jobKey: "k" }],
+  ["a step lease", "POST /v1/sessions", { stepOf: { sessionId, claimId: "c" } }],
+] as const)(
+  "a request that uses %s is rejected while a member may run 0.8.0",
+  async (_feature, line, body) => {
+    const before = await send(withState({ version: floorVersion }), line, body);
+    const after = await send(withState({ version: floorVersion + 1 }), line, body);
 
-      expect([before.body, after.body]).toMatchObject([
-        { code: "config-conflict", reason: "version" },
-        { code: "indeterminate" },
-      ]);
-    },
-  );
-
-  it.each([
-    ["acks", versions.acksVersion, "POST /v1/claims", () => ({ sessionId, lock: "b", acks: [1] })],
-    [
-      "fence",
-      versions.revokeByFenceVersion,
-      "POST /v1/claims/c:revoke",
-      () => ({ reason: "x", fence: server.node.staleView().state.claims.get("c")?.grant?.fence }),
-    ],
-  ] as const)("a proposal omits %s before version %i", async (field, first, line, body) => {
-    const hasField: boolean[] = [];
-    const propose: HoldfastNode["propose"] = (proposal, reply) => {
-      hasField.push(Reflect.get(proposal, field) !== undefined);
-      reply({ kind: "indeterminate" });
-    };
-
-    for (const version of [first - 1, first])
-      await send({ ...withState({ version }), propose }, line, body());
-
-    expect(hasField).toEqual([false, true]);
-  });
-
-  it("a hand-back cannot be ended yet", async () => {
-    const node = withState({ version: versions.revokeByFenceVersion - 1 });
-
-    const { body } = await send(node, "POST /v1/hand-backs/a:end", { fence: 1, reason: "x" });
-
-    expect(body).toMatchObject({ code: "config-conflict", reason: "version" });
-  });
-
-  it("the leader enforces the note quota that older members cannot", async () => {
-    const node = withState({ version: versions.notesVersion, noteBytes: 101 });
-
-    const { body } = await send(
-      node,
-      "POST /v1/claims/c:note",
-      { sessionId, note: "x" },
-      { noteBytesMax: 100 },
-    );
-
-    expect(body).toMatchObject({ limit: "noteBytes", max: 100 });
-  });
-});
+    expect([before.body, after.body]).toMatchObject([
+      { code: "config-conflict", reason: "version" },
+      { code: "indeterminate" },
+    ]);
+  },
+);
 
 it("a read of the settings is retryable while the cluster is bootstrapping", async () => {
   expect(await send(withState({ settings: undefined }), "GET /v1/cluster/settings", undefined)).toMatchObject(
@@ -206,7 +158,7 @@ it.each([
   ["POST /v1/claims/c:note", "/replaces", { sessionId, note: "x", replaces: "\ud800" }],
   ["POST /v1/claims/c:note", "/note", { sessionId, note: "", once: true }],
   ["POST /v1/claims/c:note", "/lock", { sessionId, note: "on a shared hold" }],
-  ["POST /v1/claims/c:start-job", "id", { sessionId, overdueAfterMs: 3_600_000 }],
+  ["POST /v1/claims/c:start-attempt", "id", { sessionId, attemptId: "attempt-1", overdueAfterMs: 3_600_000 }],
   ["PUT /v1/tokens/t", "/grants/0/names", { grants: [{ role: "read", names: "a\u0000" }] }],
 ])("%s names an invalid %s", async (line, path, body) => {
   expect((await send({}, line, body)).body).toMatchObject({ code: "invalid", errors: [{ path }] });

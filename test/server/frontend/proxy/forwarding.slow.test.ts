@@ -14,7 +14,6 @@ type Name = (typeof names)[number];
 let nodes: Record<Name, ServerFixture>;
 let leader: Name | undefined;
 let term: number;
-let takesClients: boolean;
 let redirectedClients: number;
 /** Messages to these members are dropped. */
 let unreachable: Set<Name>;
@@ -30,7 +29,7 @@ let total: number;
 const clients: FrameClient[] = [];
 
 beforeEach(async () => {
-  [leader, term, takesClients, redirectedClients, unreachable] = ["a", 1, true, 0, new Set()];
+  [leader, term, redirectedClients, unreachable] = ["a", 1, 0, new Set()];
   [longest, total, isCongested, dropped, backlog] = [0, 0, false, "", ""];
   const started = await Promise.all(names.map(async (name) => [name, await start(name)] as const));
   nodes = Object.fromEntries(started) as Record<Name, ServerFixture>;
@@ -59,8 +58,7 @@ function start(name: Name): Promise<ServerFixture> {
         get redirectedClients() {
           return redirectedClients;
         },
-        leader: () =>
-          leader === undefined || leader === name ? undefined : { member: leader, takesClients },
+        leader: () => (leader === name ? undefined : leader),
         send: (to, message) => {
           if (isCongested) {
             backlog = message;
@@ -159,12 +157,6 @@ it("a follower redirects the first few clients to the leader and forwards the re
     "stays",
     "stays",
   ]);
-});
-
-it("a follower redirects clients if the leader runs an older version that does not support forwarding", async () => {
-  takesClients = false;
-  await leaderChecked();
-  await expect(connectTo("b")).rejects.toThrow("307");
 });
 
 it("a forwarded keepalive is retried on the new leader if the old one never responded", async () => {
@@ -512,12 +504,6 @@ describe("a client that cannot follow a redirect", () => {
     const { body, headers } = await nodes.b.request("POST", "/v1/sessions", {});
 
     expect([body["code"], headers["retry-after"]]).toEqual(["overloaded", expect.stringMatching(/^\d+$/)]);
-  });
-
-  it("is redirected if the leader runs a release that takes no forwarded clients", async () => {
-    takesClients = false;
-
-    expect((await nodes.b.request("POST", "/v1/sessions", {}, passOnHeader)).status).toBe(307);
   });
 
   it("has its renewal and its disconnect forwarded after the link to the leader was congested", async () => {

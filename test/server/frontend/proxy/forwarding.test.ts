@@ -17,7 +17,7 @@ it.each([{}, { seen: 0 }, { seen: 7 }])(
     );
     const sizes: number[] = [];
     const members: Partial<OtherMembers> = {
-      leader: () => ({ member: "n2@1", takesClients: true }),
+      leader: () => "n2@1",
       send: (_member, text) => sizes.push(JSON.parse(text).frames.length) > 0,
     };
     const forwarding = new Forwarding(context, members as OtherMembers);

@@ -44,18 +44,17 @@ it.each([
 it("a pre-upgrade key with unescaped whitespace keeps its old lock name until it expires", () => {
   const machine = new TestMachine();
   const stored = () => storedNameOf("job ", machine.state);
-  const before = stored();
   const value = [["value", "x"]] as const;
   machine.do({
     kind: "change-keys",
-    keys: [{ name: before, seen: 0, effect: "new", value, leaseMs: 5_000 }],
+    keys: [{ name: "job ", seen: 0, effect: "new", value, leaseMs: 5_000 }],
   });
 
   machine.raiseVersion();
   const during = stored();
   machine.advance(5_000);
 
-  expect([before, during, stored()]).toEqual(["job ", "job ", "job%20"]);
+  expect([during, stored()]).toEqual(["job ", "job%20"]);
 });
 
 it("every Redis key maps to a distinct valid lock name", () => {

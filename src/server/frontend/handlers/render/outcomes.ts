@@ -16,7 +16,6 @@ import { chosenClaimId } from "../request/session-ref.ts";
 import { invalid, type Problem, type ProblemFields, reportBug } from "./problems.ts";
 import { ackView, claimView, endedSessionView, obstacleView } from "./views.ts";
 
-// CLIs before 0.3.0 recognize these errors by "No session" and "No semaphore" at the start of `detail`.
 export const sessionUnknown: Problem = {
   code: "not-found",
   detail: "No session with this ID exists, or it ended too long ago. Open a new session.",

@@ -58,7 +58,7 @@ export function notStarted(options: HttpServerOptions, caller: Caller): string {
 
 /**
  * Returns the error for a command that some member might not support. `what` is the subject and verb of the
- * message, such as "a note requires".
+ * message, such as "a step lease requires".
  */
 export function olderMembers(what: string): Problem {
   const detail = `Nothing was changed: ${what} this release of Holdfast on every member, but a member runs an older release or has not reported its version yet.`;

@@ -156,7 +156,7 @@ function revokedFromNamedHolder(session: Session, { state, clusterTimeMs }: View
     if (claimId === undefined) isAnyUnknown = true;
     else if (of === session && !reported.has(claimId)) revoked.add(claimId);
   }
-  // Snapshots older than `barrierClaimsVersion` do not record a barrier's claim, so search the remembered
+  // Old snapshots (`barrierOmitsClaim`) do not record a barrier's claim, so search the remembered
   // claims.
   for (const { id, grant, end } of isAnyUnknown ? session.claims.ended() : []) {
     const { handBackUntil = 0 } = state.barriers.get(grant?.fence ?? 0) ?? {};

@@ -122,7 +122,6 @@ const holderRoutes: ReadonlySet<RouteId> = new Set([
   "write-note",
   "reserve-note",
   "start-attempt",
-  "start-job",
   "report-job",
   "sign-claim",
   "batch",

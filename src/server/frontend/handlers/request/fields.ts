@@ -3,6 +3,7 @@
  * session, durations bounded by settings, and Unicode. Throws a ProblemError on invalid input. Checks that
  * depend on cluster state are left to the state machine.
  */
+
 import { type Caller, createRoleFilter } from "../../../../api/access.ts";
 import {
   claimIdRule,
@@ -20,22 +21,12 @@ import type { AcquireBody, ClaimBody, ResourceBody } from "../../../../api/schem
 import { compareStrings } from "../../../../base/order.ts";
 import { trimName } from "../../../../base/trim-name.ts";
 import type { Metadata, ResourceRequest, SemaphoreRequest } from "../../../../core/locks/commands.ts";
+import { oldRulesOf } from "../../../../core/locks/old-rules.ts";
 import type { Claim } from "../../../../core/locks/records.ts";
 import type { Settings } from "../../../../core/locks/settings.ts";
-import {
-  acksVersion,
-  jobsVersion,
-  latestVersion,
-  minHoldVersion,
-  notesVersion,
-  severalVersion,
-  sharesVersion,
-  slotsVersion,
-  staleRunsVersion,
-} from "../../../../core/locks/versions.ts";
 import type { Proposal, View } from "../../../node/contract.ts";
 import type { Exchange } from "../exchange.ts";
-import { badRequest, invalid, olderMembers, ProblemError } from "../render/problems.ts";
+import { badRequest, invalid } from "../render/problems.ts";
 import { demandOfHolder, demandRole } from "./authorize.ts";
 import { scheduledStartOf, scheduleRankOf } from "./schedule.ts";
 import { keptClaimId, keptSessionId } from "./session-ref.ts";
@@ -77,7 +68,6 @@ export function ownClaimId(
   claimId: string,
   state = node.staleView().state,
 ): string {
-  if (state.version < sharesVersion) return claimId;
   return keptClaimId(request.caller, claimId, (id) => state.claims.get(id));
 }
 
@@ -241,23 +231,12 @@ export function acquireProposal(
     else demandRole(caller, "acquire", name);
   }
   const { lockDelayMs, minHoldMs, owner, latest, latestSince, latestNumber, onDisconnect } = body;
-  if (minHoldMs !== undefined && known.version < minHoldVersion)
-    throw new ProblemError(olderMembers("`minHoldMs` requires"));
-  if ((resources.length > 1 || beside !== undefined) && known.version < severalVersion)
-    throw new ProblemError(
-      olderMembers(beside === undefined ? "a multi-resource claim requires" : "`beside` requires"),
-    );
-  const isNumbered = resources.some((one) => one.kind === "semaphore" && one.isNumbered === true);
-  if (isNumbered && known.version < slotsVersion) throw new ProblemError(olderMembers("`slots` requires"));
-  if (latest !== undefined && known.version < latestVersion)
-    throw new ProblemError(olderMembers("`latest` requires"));
-  if (latestNumber !== undefined && known.version < notesVersion)
-    throw new ProblemError(olderMembers("`latestNumber` requires"));
   checkWord("/owner", owner);
   checkWord("/latest", latest);
   // A host that is rejected only after the grant could make the hosts that do not wait skip the job.
   const scheduled = body.schedule && scheduledStartOf(body.schedule);
-  const isRanked = scheduled?.isRerun === false && latest === undefined && known.version >= staleRunsVersion;
+  const isRanked =
+    scheduled?.isRerun === false && latest === undefined && !oldRulesOf(known).staleRunsKeepWaiting;
   return {
     kind: "acquire",
     sessionId,
@@ -275,9 +254,8 @@ export function acquireProposal(
     owner,
     metadata: metadataOf("/metadata", body.metadata, settings),
     cancelOnDisconnect: onDisconnect === undefined ? !isKept : onDisconnect === "cancel",
-    // An older member cannot decode these fields, and a claim must not fail for their sake.
-    acks: known.version >= acksVersion ? body.acks : undefined,
-    ...(body.standby === true && known.version >= jobsVersion && { isStandby: true }),
+    acks: body.acks,
+    ...(body.standby === true && { isStandby: true }),
     ...(isRanked && scheduleRankOf(scheduled)),
   };
 }

@@ -5,22 +5,26 @@ import type { ReleaseBody, StartAttemptBody } from "../../../../api/schemas.ts";
 import type { JobOutcome } from "../../../../base/job-outcomes.ts";
 import { printable } from "../../../../base/printable.ts";
 import type { JobMarker, JobReport } from "../../../../core/locks/commands.ts";
-import { attemptsVersion } from "../../../../core/locks/versions.ts";
 import { invalid } from "../render/problems.ts";
 
 const keyLengthMax = 128;
 
 /** Never rejects the fields, because a release must not fail for their sake. */
-export function jobReportOf(outcome: JobOutcome, body: ReleaseBody, version: number): JobReport {
-  const { cause, exitCode, jobKey } = body;
+export function jobReportOf(outcome: JobOutcome, body: ReleaseBody): JobReport {
+  const { cause, jobKey } = body;
   const report = {
     outcome,
     cause: outcome === "terminated" ? cause : undefined,
-    exitCode,
+    exitCode: exitCodeOf(body),
     key: jobKeyOf(jobKey),
   };
-  const error = body.error === undefined || version < attemptsVersion ? "" : errorTextOf(body.error);
+  const error = body.error === undefined ? "" : errorTextOf(body.error);
   return error === "" ? report : { ...report, error };
+}
+
+/** Drops a code that the history cannot keep, such as the 32-bit status of a crash on Windows. */
+export function exitCodeOf({ exitCode = -1 }: ReleaseBody): number | undefined {
+  return exitCode >= 0 && exitCode <= 255 ? exitCode : undefined;
 }
 
 /** Returns what a request with `once` checks or records. `keyBytesMax` limits the key's size. */

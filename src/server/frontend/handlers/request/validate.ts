@@ -82,7 +82,6 @@ function fieldError({ instancePath, keyword, params, message }: ErrorObject, whe
   const rule = isNumberPattern(pattern)
     ? "must be a nonnegative integer within its range"
     : rules.get(pattern);
-  // The 0.2.0 CLI matches on the text of the unknown-field message.
   const description =
     keyword === "additionalProperties"
       ? "is not a field of this request"

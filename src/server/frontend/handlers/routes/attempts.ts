@@ -1,17 +1,16 @@
 /** A holder starts an attempt, and reports how it ended. */
+
 import { dueWithinMsDefault, punctualMsMax } from "../../../../api/names.ts";
 import type { ScheduleBody } from "../../../../api/schemas.ts";
 import type { AttemptStartView } from "../../../../api/types.ts";
 import type { OwnClaim, ScheduledStart, StartAttemptCommand } from "../../../../core/locks/commands.ts";
 import { isSameSchedule } from "../../../../core/locks/jobs/job-schedules.ts";
-import { jobStatusesOf } from "../../../../core/locks/jobs/job-state.ts";
 import { visibleNote } from "../../../../core/locks/notes/note-store.ts";
+import { oldRulesOf } from "../../../../core/locks/old-rules.ts";
 import type { Outcome } from "../../../../core/locks/outcomes.ts";
-import { attemptsVersion, jobKeysVersion, jobsVersion } from "../../../../core/locks/versions.ts";
 import type { View } from "../../../node/contract.ts";
 import { localTimeOf, scheduleKeyOf } from "../../../schedules/schedule.ts";
 import type { Exchange } from "../exchange.ts";
-import { jobView } from "../render/jobs.ts";
 import { problemForOutcome } from "../render/outcomes.ts";
 import { invalid, olderMembers, type Problem, ProblemError } from "../render/problems.ts";
 import { demandOfHolder } from "../request/authorize.ts";
@@ -31,7 +30,7 @@ type StartedAttempt = Outcome & { readonly kind: "attempt" };
 
 export function startAttempt(exchange: Exchange<"start-attempt">): void {
   const { body } = exchange.request;
-  const ids = checkedIds(exchange, body.once === true ? jobKeysVersion : attemptsVersion);
+  const ids = checkedIds(exchange);
   if (ids === undefined) return;
   const command = startCommandOf(exchange, ids);
   const { schedule, marker } = command;
@@ -140,24 +139,10 @@ function* warningsOf(
   }
 }
 
-/** Starts an attempt without an ID, as clients of 0.5.0 do. */
-export function startJob(exchange: Exchange<"start-job">): void {
-  const ids = checkedIds(exchange, jobsVersion);
-  if (ids === undefined) return;
-  const { overdueAfterMs, step: isStep } = exchange.request.body;
-  const { jobsMax = jobsMaxDefault } = exchange.context.options;
-  exchange.write({ kind: "start-job", ...ids, overdueAfterMs, jobsMax, isStep }, ({ outcome, view }) => {
-    const [job] = outcome.kind === "job" ? jobStatusesOf(view.state, [outcome.job]) : [];
-    if (job === undefined) exchange.problem(problemForOutcome(outcome, view));
-    else exchange.respond(200, jobView(job, Date.now()));
-  });
-}
-
 export function reportJob(exchange: Exchange<"report-job">): void {
   const { body } = exchange.request;
   const { attemptId, once = false, lock } = body;
-  const version = once ? jobKeysVersion : attemptId === undefined ? jobsVersion : attemptsVersion;
-  const ids = checkedIds(exchange, version);
+  const ids = checkedIds(exchange);
   if (ids === undefined) return;
   if (once && (attemptId === undefined || body.outcome !== "succeeded"))
     throw invalid("/once", "requires an attemptId and the outcome succeeded");
@@ -166,7 +151,7 @@ export function reportJob(exchange: Exchange<"report-job">): void {
   const name = once && lock !== undefined ? checkedName(lock, "/lock") : undefined;
   const jobKey = body.jobKey ?? body.jobNumber?.toString();
   const fields = { ...body, ...(jobKey !== undefined && { jobKey }) };
-  const report = jobReportOf(body.outcome, fields, exchange.node.staleView().state.version);
+  const report = jobReportOf(body.outcome, fields);
   exchange.write({ kind: "report-job", ...ids, report, attemptId, marker, name }, ({ outcome, view }) => {
     if (outcome.kind === "job-reported") respondWithClaim(exchange, outcome.claim, view);
     else exchange.problem(problemForOutcome(outcome, view));
@@ -174,19 +159,14 @@ export function reportJob(exchange: Exchange<"report-job">): void {
 }
 
 /** Returns undefined if the request was redirected to the leader. */
-function checkedIds(
-  exchange: Exchange<"start-attempt" | "start-job" | "report-job">,
-  version: number,
-): OwnClaim | undefined {
+function checkedIds(exchange: Exchange<"start-attempt" | "report-job">): OwnClaim | undefined {
   const { node, request } = exchange;
   if (exchange.settings() === undefined) return undefined;
   const claimId = ownClaimId(exchange, claimIdParam(exchange));
   const sessionId = presentedSession(exchange, request.body.sessionId);
   const { state } = node.staleView();
-  if (state.version < version)
-    throw new ProblemError(
-      olderMembers(version === jobKeysVersion ? "`once` requires" : "job monitoring requires"),
-    );
+  if (request.body.once === true && oldRulesOf(state).jobKeyIsNote)
+    throw new ProblemError(olderMembers("`once` requires"));
   const claim = state.claims.get(claimId);
   if (claim?.session.id === sessionId)
     for (const { name } of claim.requested) demandOfHolder(request.caller, name);

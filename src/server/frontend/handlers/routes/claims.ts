@@ -12,7 +12,6 @@ import { routes } from "../../../../api/routes.ts";
 import type { ResourceRequest } from "../../../../core/locks/commands.ts";
 import type { Outcome } from "../../../../core/locks/outcomes.ts";
 import type { Claim } from "../../../../core/locks/records.ts";
-import { exitCodeVersion, jobsVersion } from "../../../../core/locks/versions.ts";
 import type { View } from "../../../node/contract.ts";
 import type { AppliedProposal, Exchange } from "../exchange.ts";
 import { claimUnknown, endedClaim, problemForOutcome } from "../render/outcomes.ts";
@@ -31,7 +30,7 @@ import {
   presentedSession,
   resourcesOf,
 } from "../request/fields.ts";
-import { jobReportOf } from "../request/job-report.ts";
+import { exitCodeOf, jobReportOf } from "../request/job-report.ts";
 
 export function acquireLock(exchange: Exchange<"acquire-lock">): void {
   const { body } = exchange.request;
@@ -152,14 +151,10 @@ export function releaseClaim(exchange: Exchange<"release-claim">): void {
   const claimId = ownClaimId(exchange, claimIdParam(exchange));
   const { body } = exchange.request;
   const sessionId = presentedSession(exchange, body.sessionId);
-  // Drop what an older member cannot decode, because a release must not fail for its sake.
-  const { version } = exchange.node.staleView().state;
-  const exitCode = version >= exitCodeVersion ? body.exitCode : undefined;
   const { outcome: reported } = body;
-  const report =
-    version >= jobsVersion && reported !== undefined ? jobReportOf(reported, body, version) : undefined;
+  const report = reported === undefined ? undefined : jobReportOf(reported, body);
   exchange.write(
-    { kind: "release", sessionId, claimId, exitCode, ...(report && { report }) },
+    { kind: "release", sessionId, claimId, exitCode: exitCodeOf(body), ...(report && { report }) },
     ({ outcome, view }) => {
       if (outcome.kind !== "released") return exchange.problem(problemForOutcome(outcome, view));
       const released = claimView(outcome.claim, view);

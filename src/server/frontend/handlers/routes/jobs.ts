@@ -11,7 +11,6 @@ import {
   jobStateOf,
   jobStatusesOf,
 } from "../../../../core/locks/jobs/job-state.ts";
-import { jobsVersion } from "../../../../core/locks/versions.ts";
 import type { View } from "../../../node/contract.ts";
 import type { Exchange } from "../exchange.ts";
 import { scheduleScan } from "../load-shedding/scans.ts";
@@ -26,7 +25,7 @@ const pageMax = 250;
 
 export function removeJob(exchange: Exchange<"remove-job">): void {
   const given = nameParam(exchange);
-  exchange.requireVersion(jobsVersion, "job monitoring requires", ({ jobs }) => {
+  exchange.readConfirmed(({ state: { jobs } }) => {
     const name = jobs.has(given) ? given : trimName(given);
     exchange.write({ kind: "remove-job", name }, ({ outcome, revision, view }) => {
       if (outcome.kind !== "job-removed") return exchange.problem(problemForOutcome(outcome, view));

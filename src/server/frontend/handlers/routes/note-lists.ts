@@ -11,7 +11,6 @@ import { countKeys } from "../../../../core/locks/jobs/once-keys.ts";
 import { noteBytes } from "../../../../core/locks/limits/memory-usage.ts";
 import { isBlank } from "../../../../core/locks/notes/note-store.ts";
 import { type LockNote, tokenNameIn } from "../../../../core/locks/records.ts";
-import { onceVersion } from "../../../../core/locks/versions.ts";
 import type { View } from "../../../node/contract.ts";
 import type { Exchange } from "../exchange.ts";
 import { scheduleScan } from "../load-shedding/scans.ts";
@@ -60,9 +59,7 @@ export function removeNotes(exchange: Exchange<"remove-notes">): void {
       if (outcome.kind !== "notes-removed") return exchange.problem(problemForOutcome(outcome, view));
       exchange.respond(200, { removed: outcome.count, more: notes.length > removedMax });
     });
-  exchange.requireVersion(onceVersion, "removing notes requires", () =>
-    scheduleScan(exchange, exchange.latestView(), scanNotes, remove),
-  );
+  exchange.readConfirmed(() => scheduleScan(exchange, exchange.latestView(), scanNotes, remove));
 }
 
 function matcherOf({

@@ -6,41 +6,32 @@ import type { WriteNoteCommand } from "../../../../core/locks/commands.ts";
 import { resolveResourceName } from "../../../../core/locks/names.ts";
 import { visibleNote } from "../../../../core/locks/notes/note-store.ts";
 import type { Outcome } from "../../../../core/locks/outcomes.ts";
-import { attemptsVersion, notesVersion, onceVersion } from "../../../../core/locks/versions.ts";
 import type { View } from "../../../node/contract.ts";
 import type { Exchange } from "../exchange.ts";
 import { problemForOutcome } from "../render/outcomes.ts";
-import { invalid, olderMembers, ProblemError } from "../render/problems.ts";
+import { invalid } from "../render/problems.ts";
 import { demandOfHolder } from "../request/authorize.ts";
 import { checkedName, claimIdParam, ownClaimId, presentedSession } from "../request/fields.ts";
 import { chosenClaimId } from "../request/session-ref.ts";
 import { respondWithClaim } from "./claims.ts";
 
 export function writeNote(exchange: Exchange<"write-note">): void {
-  const { seen, replaces, once } = exchange.request.body;
-  const isPlain = replaces === undefined && once !== true;
-  const fields = checkedFields(exchange, isPlain ? notesVersion : onceVersion);
+  const { seen, replaces, once, attemptId } = exchange.request.body;
+  const fields = checkedFields(exchange);
   if (fields === undefined) return;
   if (replaces !== undefined && (!isWellFormed(replaces) || replaces.length > noteLengthMax))
     throw invalid("/replaces", "must be a valid note");
   if (once === true && fields.text === "") throw invalid("/note", "must not be empty with `once`");
-  const view = exchange.node.staleView();
   const { noteBytesMax: bytesMax } = exchange.context.options;
-  const isOlder = view.state.version < onceVersion;
-  // Older members cannot enforce the note memory budget when they apply an entry. Until the upgrade
-  // completes, the leader checks it approximately before proposing.
-  if (isOlder && bytesMax !== undefined && fields.text !== "" && view.state.noteBytes > bytesMax)
-    return reject(exchange, { kind: "quota", limit: "noteBytes", max: bytesMax }, view);
-  const attemptId = view.state.version < attemptsVersion ? undefined : exchange.request.body.attemptId;
-  const newer = isOlder ? undefined : { bytesMax, isKey: once || undefined, replaces, attemptId };
-  exchange.write({ kind: "write-note", ...fields, seen, ...newer }, ({ outcome, view: after }) => {
-    if (outcome.kind === "noted") respondWithClaim(exchange, outcome.claim, after);
-    else reject(exchange, outcome, after);
+  const terms = { seen, bytesMax, isKey: once || undefined, replaces, attemptId };
+  exchange.write({ kind: "write-note", ...fields, ...terms }, ({ outcome, view }) => {
+    if (outcome.kind === "noted") respondWithClaim(exchange, outcome.claim, view);
+    else reject(exchange, outcome, view);
   });
 }
 
 export function reserveNote(exchange: Exchange<"reserve-note">): void {
-  const fields = checkedFields(exchange, onceVersion);
+  const fields = checkedFields(exchange);
   if (fields === undefined) return;
   const { once: isKey = false } = exchange.request.body;
   const { noteBytesMax: bytesMax } = exchange.context.options;
@@ -57,14 +48,8 @@ export const noteLengthMax = 65_536;
 
 type NoteFields = Pick<WriteNoteCommand, "sessionId" | "claimId" | "name" | "text">;
 
-/**
- * Parses and validates a note request. Returns undefined if the request was redirected to the leader.
- * `version` is the first lock machine version that supports the request.
- */
-function checkedFields(
-  exchange: Exchange<"write-note" | "reserve-note">,
-  version: number,
-): NoteFields | undefined {
+/** Parses and validates a note request. Returns undefined if the request was redirected to the leader. */
+function checkedFields(exchange: Exchange<"write-note" | "reserve-note">): NoteFields | undefined {
   const { node, request } = exchange;
   const settings = exchange.settings();
   if (settings === undefined) return undefined;
@@ -72,7 +57,6 @@ function checkedFields(
   const { note: text, lock, ...body } = request.body;
   const sessionId = presentedSession(exchange, body.sessionId);
   const { state } = node.staleView();
-  if (state.version < version) throw new ProblemError(olderMembers("a note requires"));
   // `holdfast run` passes the note in an environment variable, which cannot contain NUL.
   if (!isWellFormed(text) || text.includes("\0"))
     throw invalid("/note", "must be well-formed Unicode without NUL");

@@ -3,11 +3,10 @@ import { type Caller, hasRole } from "../../../../api/access.ts";
 import type { EndedHandBackView } from "../../../../api/types.ts";
 import { findBarrier } from "../../../../core/locks/barriers.ts";
 import { resolveResourceName } from "../../../../core/locks/names.ts";
-import { revokeByFenceVersion, revokeVersion } from "../../../../core/locks/versions.ts";
 import type { View } from "../../../node/contract.ts";
 import type { Exchange } from "../exchange.ts";
 import { claimUnknown, problemForOutcome } from "../render/outcomes.ts";
-import { invalid, olderMembers } from "../render/problems.ts";
+import { invalid } from "../render/problems.ts";
 import { claimView } from "../render/views.ts";
 import { demandRole } from "../request/authorize.ts";
 import { checkPlainText, claimIdParam, findReadableClaim, nameParam } from "../request/fields.ts";
@@ -22,7 +21,6 @@ export function revokeClaim(exchange: Exchange<"revoke-claim">): void {
   const { reason, inMs = 0, holderIsGone = false, fence } = exchange.request.body;
   checkPlainText("/reason", reason);
   exchange.readConfirmed((confirmed) => {
-    if (confirmed.state.version < revokeVersion) return exchange.problem(olderMembers("`:revoke` requires"));
     const claim = findReadableClaim(exchange, requestedId, confirmed);
     if (claim === undefined) return exchange.problem(claimUnknown);
     for (const { name } of claim.requested) demandRole(exchange.request.caller, "operate", name);
@@ -33,8 +31,7 @@ export function revokeClaim(exchange: Exchange<"revoke-claim">): void {
       inMs,
       note: reasonOf(exchange.request.caller, reason),
       isGone: holderIsGone,
-      // An older member cannot decode this field.
-      fence: confirmed.state.version >= revokeByFenceVersion ? fence : undefined,
+      fence,
     } as const;
     exchange.write(command, ({ outcome, view }) => {
       if (outcome.kind !== "revoked") return exchange.problem(problemForOutcome(outcome, view));
@@ -51,8 +48,6 @@ export function endHandBack(exchange: Exchange<"end-hand-back">): void {
   checkPlainText("/reason", reason);
   exchange.readConfirmed((confirmed) => {
     const { state } = confirmed;
-    if (state.version < revokeByFenceVersion)
-      return exchange.problem(olderMembers("ending a hand-back requires"));
     const name = resolveResourceName(state, given);
     demandRole(caller, "operate", name);
     const barrier = findBarrier(state, name, fence);

@@ -8,16 +8,10 @@ import { isNamedSessionId, isWellFormed } from "../../../../api/names.ts";
 import { unreachable } from "../../../../base/assert.ts";
 import { scanEach } from "../../../../base/scan.ts";
 import type { OwnClaim } from "../../../../core/locks/commands.ts";
+import { oldRulesOf } from "../../../../core/locks/old-rules.ts";
 import type { KeepAliveOutcome } from "../../../../core/locks/outcomes.ts";
 import { keysSessionId, type ReadableState, type Session } from "../../../../core/locks/records.ts";
 import { settingBounds } from "../../../../core/locks/settings.ts";
-import {
-  defaultTtlVersion,
-  killGoneVersion,
-  namesVersion,
-  sharesVersion,
-  stepLeasesVersion,
-} from "../../../../core/locks/versions.ts";
 import type { Proposal } from "../../../node/contract.ts";
 import type { AppliedProposal, Exchange } from "../exchange.ts";
 import { problemForOutcome, sessionEnded, sessionUnknown } from "../render/outcomes.ts";
@@ -56,13 +50,13 @@ export function openSession(exchange: Exchange<"open-session">): void {
   const label = body.label ?? "";
   if (!isWellFormed(label)) throw invalid("/label", "must be well-formed Unicode");
   const requestedId = body.sessionId ?? generateId(exchange, "sessionId");
-  const { version, sessions } = exchange.node.staleView().state;
-  if (isNamedSessionId(requestedId) && version < namesVersion)
-    throw new ProblemError(olderMembers("a named holder's session requires"));
+  const { state } = exchange.node.staleView();
   const sessionId = ownSessionId(exchange, requestedId);
   // A limit may have been lowered since the first try. The lock machine rejects a retry that differs from that try.
   const limits =
-    sessions.has(sessionId) && !isNamedSessionId(requestedId) ? { ...settings, ...highestLimits } : settings;
+    state.sessions.has(sessionId) && !isNamedSessionId(requestedId)
+      ? { ...settings, ...highestLimits }
+      : settings;
   const proposal: Proposal = {
     kind: "open-session",
     sessionId,
@@ -74,8 +68,8 @@ export function openSession(exchange: Exchange<"open-session">): void {
         : atMost("/lockDelayMs", body.lockDelayMs, limits.lockDelayMsMax),
     label,
     metadata: metadataOf("/metadata", body.metadata, limits),
-    realm: version < sharesVersion ? undefined : exchange.request.caller.realm,
-    isTtlDefault: (body.ttlMs === undefined && version >= defaultTtlVersion) || undefined,
+    realm: exchange.request.caller.realm,
+    isTtlDefault: (body.ttlMs === undefined && !oldRulesOf(state).retriedOpenComparesDefaultTtl) || undefined,
     stepOf: stepHoldOf(exchange, requestedId),
   };
   const onApplied = ({ outcome, revision, view }: AppliedProposal): void => {
@@ -106,7 +100,7 @@ function stepHoldOf(exchange: Exchange<"open-session">, requestedId: string): Ow
   if (stepOf === undefined) return undefined;
   if (isNamedSessionId(requestedId))
     throw invalid("/stepOf", "cannot be combined with a named holder's session ID");
-  if (exchange.node.staleView().state.version < stepLeasesVersion)
+  if (oldRulesOf(exchange.node.staleView().state).lacksStepLeases)
     throw new ProblemError(olderMembers("a step lease requires"));
   return {
     sessionId: ownSessionId(exchange, stepOf.sessionId),
@@ -178,12 +172,10 @@ export function killSession(exchange: Exchange<"kill-session">): void {
   const sessionRef = sessionIdParam(exchange);
   const { reason, holderIsGone = false } = exchange.request.body;
   checkPlainText("/reason", reason);
-  const kill = (kind: "kill-session" | "kill-gone-session"): void =>
-    exchange.write({ kind, sessionRef, note: reason }, (applied) =>
-      respondToEnd(exchange, "session-killed", applied),
-    );
-  if (!holderIsGone) return kill("kill-session");
-  exchange.requireVersion(killGoneVersion, "`holderIsGone` requires", () => kill("kill-gone-session"));
+  const kind = holderIsGone ? "kill-gone-session" : "kill-session";
+  exchange.write({ kind, sessionRef, note: reason }, (applied) =>
+    respondToEnd(exchange, "session-killed", applied),
+  );
 }
 
 /**

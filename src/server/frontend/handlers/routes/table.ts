@@ -5,7 +5,7 @@
 
 import type { Exchange } from "../exchange.ts";
 import type { Dispatch, HandlerRequest, NodeRoute } from "../handler-request.ts";
-import { reportJob, startAttempt, startJob } from "./attempts.ts";
+import { reportJob, startAttempt } from "./attempts.ts";
 import { confirmBackup, getBackup, makeSnapshot } from "./backup.ts";
 import { batch } from "./batch.ts";
 import { getChanges } from "./changes.ts";
@@ -64,7 +64,6 @@ export const handlers: { readonly [Id in NodeRoute]: Handler<Id> } = {
   "list-notes": listNotes,
   "remove-notes": removeNotes,
   "start-attempt": startAttempt,
-  "start-job": startJob,
   "report-job": reportJob,
   "list-jobs": listJobs,
   "remove-job": removeJob,

@@ -6,7 +6,6 @@
 import { firstToken } from "../../../../api/access.ts";
 import { type Scan, scanEach } from "../../../../base/scan.ts";
 import { tokenNameIn } from "../../../../core/locks/records.ts";
-import { sharesVersion } from "../../../../core/locks/versions.ts";
 import type { View } from "../../../node/contract.ts";
 import type { Exchange } from "../exchange.ts";
 import { scheduleScan } from "../load-shedding/scans.ts";
@@ -36,7 +35,7 @@ export function endTokenSessions(exchange: Exchange<"end-token-sessions">): void
     endAll(exchange, refs.slice(0, endedMax), { kind, note: reason }, (ended) =>
       exchange.respond(200, { name, ended, left: Math.max(0, refs.length - endedMax) }),
     );
-  exchange.requireVersion(sharesVersion, "ending all sessions of a token requires", () =>
+  exchange.readConfirmed(() =>
     scheduleScan(exchange, exchange.latestView(), ({ state }) => sessionsOf(state, name), end),
   );
 }

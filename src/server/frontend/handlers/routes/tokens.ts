@@ -5,7 +5,7 @@
 import { createHash } from "node:crypto";
 import { type AccessRole, allNames, firstToken, tokenNameLengthMax } from "../../../../api/access.ts";
 import { lockNameErrorOf } from "../../../../api/names.ts";
-import type { GrantBody, SetTokenBody } from "../../../../api/schemas.ts";
+import type { GrantBody } from "../../../../api/schemas.ts";
 import { tokenBytes, tokenOf } from "../../../../api/tokens.ts";
 import type { TokenView } from "../../../../api/types.ts";
 import { present } from "../../../../base/assert.ts";
@@ -13,7 +13,6 @@ import { compareStrings } from "../../../../base/order.ts";
 import type { Metadata } from "../../../../core/locks/commands.ts";
 import { realmOf, type Token } from "../../../../core/locks/records.ts";
 import { limitsOf } from "../../../../core/locks/settings.ts";
-import { longTokenNamesVersion, sharesVersion, tokensVersion } from "../../../../core/locks/versions.ts";
 import type { Proposal, View } from "../../../node/contract.ts";
 import { grantsOf } from "../../listener/authenticate.ts";
 import type { Exchange } from "../exchange.ts";
@@ -42,7 +41,7 @@ export function setToken(exchange: Exchange<"set-token">): void {
   const until = expiresAt === undefined || expiresAt === "never" ? undefined : Date.parse(expiresAt);
   if (until !== undefined && !(until >= 0))
     throw invalid("/expiresAt", "must be a timestamp such as 2027-01-31T00:00:00Z");
-  exchange.requireVersion(...requirementOf(name, body), (state) => {
+  exchange.readConfirmed(({ state }) => {
     const known = state.tokens.get(name);
     const { sessionsMax = known?.sessionsMax, claimsMax = known?.claimsMax } = body;
     const grants = given ?? known?.grants;
@@ -55,7 +54,7 @@ export function setToken(exchange: Exchange<"set-token">): void {
     const isKept = !newSecret && body.oldSecretMs === undefined;
     const oldSecretUntilWallMs = isKept
       ? known?.oldSecret?.untilWallMs
-      : oldSecretMs > 0 && state.version >= sharesVersion
+      : oldSecretMs > 0
         ? Date.now() + oldSecretMs
         : undefined;
     const command: Proposal = {
@@ -78,22 +77,12 @@ export function setToken(exchange: Exchange<"set-token">): void {
   });
 }
 
-function requirementOf(name: string, body: SetTokenBody): readonly [version: number, subject: string] {
-  // An older member could not decode the command.
-  if (!/^[\w.-]{1,64}$/.test(name))
-    return [longTokenNamesVersion, "long and percent-encoded token names require"];
-  const isLimited = body.sessionsMax !== undefined || body.claimsMax !== undefined;
-  return isLimited ? [sharesVersion, "token limits require"] : [tokensVersion, "tokens require"];
-}
-
 export function deleteToken(exchange: Exchange<"delete-token">): void {
   const name = tokenParam(exchange);
-  exchange.requireVersion(...requirementOf(name, {}), () =>
-    exchange.write({ kind: "delete-token", name }, ({ outcome, revision, view }) => {
-      if (outcome.kind === "token-deleted") exchange.respond(200, { name, state: "deleted", revision });
-      else exchange.problem(problemForOutcome(outcome, view));
-    }),
-  );
+  exchange.write({ kind: "delete-token", name }, ({ outcome, revision, view }) => {
+    if (outcome.kind === "token-deleted") exchange.respond(200, { name, state: "deleted", revision });
+    else exchange.problem(problemForOutcome(outcome, view));
+  });
 }
 
 export function tokenParam(exchange: Exchange): string {

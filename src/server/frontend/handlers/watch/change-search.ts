@@ -28,8 +28,8 @@ export interface ChangeScanResult {
 }
 
 /**
- * The serialized changes of one response. Revocations and notes go in separate lists, because older clients
- * would display them as new holds.
+ * The serialized changes of one response. Revocations and notes go in separate lists, so that a client
+ * cannot mistake them for new holds.
  */
 export class SerializedChanges {
   readonly changes: string[] = [];

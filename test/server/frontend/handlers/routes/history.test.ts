@@ -2,19 +2,11 @@
 import { afterAll, beforeAll, describe, expect, it, vi } from "vitest";
 import type { HistoryView } from "../../../../../src/api/types.ts";
 import type { HistoryReader } from "../../../../../src/server/history/contract.ts";
-import type { Proposal } from "../../../../../src/server/node/contract.ts";
 import { run } from "../../../../cli/process.ts";
 import { MemoryFolder } from "../../../../support/memory-journal.ts";
 import { until } from "../../../../support/wait.ts";
 import { Feeder, locks } from "../../../history/feeder.ts";
-import {
-  delegate,
-  firstToken,
-  type ServerFixture,
-  securedAccess,
-  serve,
-  startServer,
-} from "../../harness.ts";
+import { firstToken, type ServerFixture, securedAccess, serve, startServer } from "../../harness.ts";
 
 let server: ServerFixture;
 let teamA: string;
@@ -239,31 +231,6 @@ describe("a node with a gap", () => {
       { items: [], gaps: [{ reason: "snapshot" }] },
     ]);
     expect(JSON.stringify(bodies)).not.toContain("secret");
-  });
-});
-
-describe("the exit code of a release", () => {
-  it.each([
-    [9, undefined],
-    [10, 3],
-  ])("at cluster version %i is proposed as %s", async (version, exitCode) => {
-    const { node } = server;
-    const proposals: Proposal[] = [];
-    const older = await serve(
-      delegate(node, {
-        staleView: () => ({ ...node.staleView(), state: { ...node.staleView().state, version } }),
-        propose: (proposal, reply) => {
-          proposals.push(proposal);
-          node.propose(proposal, reply);
-        },
-      }),
-    );
-    const { sessionId } = (await older.request("POST", "/v1/sessions", {})).body;
-
-    const { status } = await older.request("DELETE", `/v1/claims/c${version}`, { sessionId, exitCode: 3 });
-    await older.server.close();
-
-    expect([status, proposals.at(-1)]).toMatchObject([200, { kind: "release", exitCode }]);
   });
 });
 

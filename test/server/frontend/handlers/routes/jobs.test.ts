@@ -25,8 +25,9 @@ async function createToken(name: string, role: string, names: string): Promise<s
 async function attempt(lock: string, report: object, token = admin) {
   const { sessionId } = (await send(token, "POST", "/v1/sessions", {})).body;
   const { claimId } = (await send(token, "POST", "/v1/claims", { sessionId, lock })).body;
-  const started = await send(token, "POST", `/v1/claims/${claimId}:start-job`, {
+  const started = await send(token, "POST", `/v1/claims/${claimId}:start-attempt`, {
     sessionId,
+    attemptId: "attempt-1",
     overdueAfterMs: 3_600_000,
   });
   expect((await send(token, "DELETE", `/v1/claims/${claimId}`, { sessionId, ...report })).status).toBe(200);
@@ -52,6 +53,18 @@ it("lists failing jobs first, in pages, with counts for all pages", async () => 
   expect([second.counts, second.cursor]).toEqual([{ overdue: 0, failing: 1, running: 0, ok: 2 }, undefined]);
 });
 
+it.each([
+  [3, 3],
+  [3_221_225_786, undefined],
+  [-1, undefined],
+])("a release with the exit code %i succeeds, and records %s", async (exitCode, recorded) => {
+  await attempt("code", { outcome: "failed", exitCode });
+
+  const [job] = (await list("name=code")).items;
+
+  expect([job?.runs[0]?.outcome, job?.runs[0]?.exitCode]).toEqual(["failed", recorded]);
+});
+
 it("shows a job only to callers that may read its name, and lets only operators remove it", async () => {
   const [reader, operator] = [
     await createToken("r", "read", "open/"),
@@ -71,17 +84,19 @@ it("shows a job only to callers that may read its name, and lets only operators 
   expect(removals.map(({ status, body }) => body["removed"] ?? status)).toEqual([403, 403, true, false]);
 });
 
-it("rejects a token's jobs beyond its share with a remedy, and still releases their locks", async () => {
+it("warns of a token's jobs beyond its share with a remedy, and still releases their locks", async () => {
   const ci = await createToken("ci", "acquire", "ci/");
   for (const { name } of (await list("")).items) await send(admin, "DELETE", `/v1/jobs/${name}`);
   const started = [];
   for (const name of "abcde") started.push(await attempt(`ci/${name}`, { outcome: "failed" }, ci));
 
-  expect(started.map(({ status }) => status)).toEqual([200, 200, 200, 200, 429]);
-  expect(started.at(-1)?.body).toMatchObject({
-    code: "quota",
-    detail: expect.stringContaining("holdfast jobs rm"),
-  });
+  expect(started.map(({ body }) => body["warnings"])).toEqual([
+    [],
+    [],
+    [],
+    [],
+    [{ code: "unmonitored", message: expect.stringContaining("holdfast jobs rm") }],
+  ]);
 });
 
 it("marks a standby, and leaves it out of the longest waits", async () => {

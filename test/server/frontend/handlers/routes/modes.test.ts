@@ -1,7 +1,7 @@
 /** Tests shared mode, owners, max-hold and session kills over HTTP. */
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { until } from "../../../../support/wait.ts";
-import { type ApiTestResponse, delegate, type ServerFixture, startServer } from "../../harness.ts";
+import { type ApiTestResponse, type ServerFixture, startServer } from "../../harness.ts";
 
 let server: ServerFixture;
 let names = 0;
@@ -177,32 +177,6 @@ describe("killing a session", () => {
     expect(forced.body).toEqual({ ...killed.body, mutualExclusion: "by fence only" });
     expect((await getLock(lock)).body["state"]).toBe("free");
     expect(JSON.stringify([killed.body, kept.body])).not.toContain(mine);
-  });
-
-  it("with holderIsGone is rejected until every member supports it", async () => {
-    const mixed = await startServer({
-      wrap: (node) =>
-        delegate(node, {
-          read: (reply) =>
-            node.read((result) => {
-              if (result.kind === "not-leader") return reply(result);
-              const { view } = result;
-              reply({ ...result, view: { ...view, state: { ...view.state, version: 1 } } });
-            }),
-        }),
-    });
-    const sessionId = await mixed.openSession();
-    const { body } = await mixed.request("GET", `/v1/sessions/${sessionId}`);
-
-    const rejected = await mixed.request("POST", `/v1/sessions/${String(body["sessionRef"])}:kill`, {
-      reason: "gone",
-      holderIsGone: true,
-    });
-    const after = await mixed.request("GET", `/v1/sessions/${sessionId}`);
-    await mixed.close();
-
-    expect([...codeOf(rejected), rejected.body["reason"]]).toEqual([409, "config-conflict", "version"]);
-    expect(after.body["state"]).toBe("live");
   });
 
   it("fails the session's waiting acquire requests", async () => {

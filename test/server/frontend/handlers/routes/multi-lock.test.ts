@@ -4,7 +4,6 @@ import { resourcesMax } from "../../../../../src/api/schemas.ts";
 import type { HeldClaimView } from "../../../../../src/api/types.ts";
 import {
   type ApiTestResponse,
-  delegate,
   firstToken as first,
   type ServerFixture,
   securedAccess,
@@ -98,34 +97,6 @@ it("a multi-lock claim requires permission for every name", async () => {
   await secured.close();
 
   expect(responses.map(({ status }) => status)).toEqual([200, 403]);
-});
-
-it("multi-lock claims are rejected until every member supports them, but single-lock claims are accepted", async () => {
-  const older = await startServer({
-    wrap: (node) =>
-      delegate(node, {
-        staleView: () => {
-          const view = node.staleView();
-          return { ...view, state: { ...view.state, version: 4 } };
-        },
-      }),
-  });
-  const sessionId = await older.openSession();
-  const acquire = (body: object): Promise<ApiTestResponse> =>
-    older.request("POST", "/v1/claims", { sessionId, ...body }, {});
-
-  const responses = [
-    await acquire({ resources: [{ lock: "a" }, { lock: "b" }] }),
-    await acquire({ lock: "a", beside: "c-1" }),
-    await acquire({ resources: [{ lock: "a" }] }),
-  ];
-  await older.close();
-
-  expect(responses.map(({ status, body }) => [status, body["reason"]])).toEqual([
-    [409, "version"],
-    [409, "version"],
-    [200, undefined],
-  ]);
 });
 
 it("a response lists at most a few hundred of a session's resources", async () => {

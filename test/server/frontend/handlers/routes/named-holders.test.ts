@@ -2,7 +2,6 @@
 import { afterAll, beforeAll, expect, it } from "vitest";
 import {
   type ApiTestResponse,
-  delegate,
   firstToken as first,
   type ServerFixture,
   securedAccess,
@@ -70,20 +69,4 @@ it("the same holder name under different tokens gets separate sessions", async (
 
   expect(new Set(opened.map(({ body }) => body["sessionRef"])).size).toBe(2);
   expect([other, again, ...ends].map(({ status }) => status)).toEqual([423, 201, 422, 404, 200]);
-});
-
-it("a named holder's session is rejected until every member supports named holders", async () => {
-  const older = await startServer({
-    wrap: (node) =>
-      delegate(node, {
-        staleView: () => {
-          const view = node.staleView();
-          return { ...view, state: { ...view.state, version: 4 } };
-        },
-      }),
-  });
-  const { status, body } = await older.request("POST", "/v1/sessions", { sessionId: nameId("3") });
-  await older.close();
-
-  expect([status, body["code"], body["reason"]]).toEqual([409, "config-conflict", "version"]);
 });

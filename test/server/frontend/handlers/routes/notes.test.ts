@@ -5,7 +5,6 @@
 import { afterAll, beforeAll, expect, it } from "vitest";
 import {
   type ApiTestResponse,
-  delegate,
   firstToken,
   type ServerFixture,
   securedAccess,
@@ -100,26 +99,6 @@ it("writing a note requires acquire permission, even for the holder", async () =
   await grant("read");
   expect(await note()).toMatchObject({ status: 403, body: { code: "forbidden" } });
   await secured.close();
-});
-
-it("notes and latestNumber are rejected as long as any member might be running an older release", async () => {
-  const old = await startServer({
-    wrap: (node) =>
-      delegate(node, {
-        staleView: () => {
-          const view = node.staleView();
-          return { ...view, state: { ...view.state, version: 7 } };
-        },
-      }),
-  });
-  const sessionId = await old.openSession();
-  await old.request("POST", "/v1/claims", { sessionId, claimId: "c", lock: "a" });
-  for (const response of [
-    await old.request("POST", "/v1/claims/c:note", { sessionId, note: "x" }),
-    await old.request("POST", "/v1/claims", { sessionId, lock: "b", latest: "web", latestNumber: 1 }),
-  ])
-    expect(response).toMatchObject({ status: 409, body: { code: "config-conflict", reason: "version" } });
-  await old.close();
 });
 
 it("notes have a per-token quota, and an operator can list or remove them by filter", async () => {

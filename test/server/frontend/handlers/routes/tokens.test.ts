@@ -221,18 +221,6 @@ describe("a token", () => {
     expect(await statusOf(last as string)).toBe(200);
   });
 
-  it("cannot be changed while any member runs a version without token support", async () => {
-    const state = { ...server.node.staleView().state, version: 2 };
-    const view = { ...server.node.staleView(), state };
-    const older = stubNode({ staleView: () => view, read: (reply) => reply({ kind: "confirmed", view }) });
-    const served = await serve(older, { http: { access: () => securedAccess } });
-    for (const [method, body] of [["PUT", { newSecret: true }], ["DELETE"]] as const) {
-      const { status, body: problem } = await served.request(method, "/v1/tokens/billing", body, as(first));
-      expect([method, status, problem["reason"]]).toEqual([method, 409, "version"]);
-    }
-    await served.server.close();
-  });
-
   it("that lacks a permission on a possibly stale follower is redirected to the leader instead of being denied", async () => {
     const behind = await serve(
       stubNode({
