@@ -54,8 +54,18 @@ async function underLock(node: LimitedNode, verb: string, body: object, claim = 
     : node.send(`POST /v1/claims/${held["claimId"]}:${verb}`, { sessionId, ...body });
 }
 
-const startJob = (node: LimitedNode, claim = {}) =>
-  underLock(node, "start-attempt", { attemptId: "attempt-1", overdueAfterMs: 60_000 }, claim);
+/** A job beyond the quota runs anyway, so its warning stands for the rejection. */
+async function startJob(node: LimitedNode, claim = {}): Promise<Body> {
+  const body = await underLock(
+    node,
+    "start-attempt",
+    { attemptId: "attempt-1", overdueAfterMs: 60_000 },
+    claim,
+  );
+  const [warning] = (body["warnings"] ?? []) as readonly { readonly message: string }[];
+  return warning === undefined ? body : { code: "quota", detail: warning.message };
+}
+
 const writeNote = (node: LimitedNode) => underLock(node, "note", { note: "x".repeat(60_000) });
 
 /** Returns the first rejection, if there is one. */

@@ -132,14 +132,10 @@ export function runGuarded(options: HttpServerOptions, requestId: string, work: 
 }
 
 /** Builds the body of an error response, and counts the error in the metrics. */
-export function problemBody(
-  { code, detail, fields }: Problem,
-  requestId: string,
-  options: HttpServerOptions,
-): ProblemBody {
+export function problemBody(problem: Problem, requestId: string, options: HttpServerOptions): ProblemBody {
+  const { code, detail, fields } = problem;
   options.onRejection?.(code);
-  if (code === "quota" || code === "overloaded")
-    options.onLimit?.(code, String(fields?.[code === "quota" ? "limit" : "reason"]), detail);
+  maybeReportLimit(problem, options);
   const { title, status, retryable, retryAfterMs } = errorEntry(code);
   return {
     type: errorType(code),
@@ -153,6 +149,12 @@ export function problemBody(
     ...(retryAfterMs === undefined ? undefined : { retryAfterMs }),
     ...fields,
   };
+}
+
+/** Logs and counts the limit that caused the problem, if one did. */
+export function maybeReportLimit({ code, detail, fields }: Problem, options: HttpServerOptions): void {
+  if (code === "quota" || code === "overloaded")
+    options.onLimit?.(code, String(fields?.[code === "quota" ? "limit" : "reason"]), detail);
 }
 
 /**

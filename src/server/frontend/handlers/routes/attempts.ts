@@ -12,7 +12,7 @@ import type { View } from "../../../node/contract.ts";
 import { localTimeOf, scheduleKeyOf } from "../../../schedules/schedule.ts";
 import type { Exchange } from "../exchange.ts";
 import { problemForOutcome } from "../render/outcomes.ts";
-import { invalid, olderMembers, type Problem, ProblemError } from "../render/problems.ts";
+import { invalid, maybeReportLimit, olderMembers, type Problem, ProblemError } from "../render/problems.ts";
 import { demandOfHolder } from "../request/authorize.ts";
 import { checkedName, claimIdParam, ownClaimId, presentedSession } from "../request/fields.ts";
 import { jobKeyOf, jobMarkerOf, jobReportOf } from "../request/job-report.ts";
@@ -38,6 +38,8 @@ export function startAttempt(exchange: Exchange<"start-attempt">): void {
     if (outcome.kind !== "attempt") return exchange.problem(problemForOutcome(outcome, view));
     const rejection = schedule && body.schedule && skipRejectionOf(schedule, body.schedule, outcome);
     if (rejection !== undefined) return exchange.problem(rejection);
+    if (outcome.unmonitored !== undefined)
+      maybeReportLimit(problemForOutcome(outcome.unmonitored, view), exchange.context.options);
     exchange.respond(200, {
       claimId: chosenClaimId(outcome.claim),
       due: outcome.isDue,
