@@ -6,18 +6,29 @@ import (
 	"fmt"
 	"os"
 	"regexp"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
+	"unicode/utf8"
 )
-
-// asciiOf undoes the ways in which editors save a token or PEM file. Both are ASCII, so dropping zero bytes decodes UTF-16.
-var asciiOf = strings.NewReplacer("\ufeff", "", "\xff\xfe", "", "\xfe\xff", "", "\x00", "", "\r", "\n")
 
 func readText(path string) (string, error) {
 	content, err := os.ReadFile(path)
-	return strings.ReplaceAll(asciiOf.Replace(string(content)), "\n\n", "\n"), err
+	if err != nil {
+		return "", err
+	}
+	text, isUTF8 := decodeText(content)
+	if !isUTF8 {
+		return "", fmt.Errorf("%s is not UTF-8 text: save it as UTF-8", path)
+	}
+	return text, nil
+}
+
+// decodeText drops a byte order mark. It rejects NUL, because UTF-16 without a mark would otherwise pass as UTF-8.
+func decodeText(content []byte) (text string, isUTF8 bool) {
+	return strings.TrimPrefix(string(content), "\ufeff"), utf8.Valid(content) && !slices.Contains(content, 0)
 }
 
 const backgroundReadWait = 200 * time.Millisecond
@@ -48,6 +59,8 @@ func (b *backgroundRead) run(read func() error) {
 	sleepUnless(context.Background(), backgroundReadWait, done)
 }
 
+var tokenSyntax = regexp.MustCompile(`^[!-~]+$`)
+
 // readToken runs for every request, so that the token can be rotated. While the file is unreadable, the last token stays in use.
 func (t *transport) readToken() error {
 	if t.tokenFile == "" {
@@ -57,13 +70,13 @@ func (t *transport) readToken() error {
 	if err != nil {
 		return fmt.Errorf("HOLDFAST_TOKEN_FILE: %w", err)
 	}
-	words := strings.Fields(text)
-	if len(words) != 1 {
+	token := strings.TrimSpace(text)
+	if !tokenSyntax.MatchString(token) {
 		return fmt.Errorf("%s contains no token: expected a single word that starts with hft_", t.tokenFile)
 	}
 	t.credentials.Lock()
 	defer t.credentials.Unlock()
-	t.token = words[0]
+	t.token = token
 	return nil
 }
 
@@ -94,7 +107,7 @@ func (t *transport) readCA() (err error) {
 
 var (
 	pemBlock   = regexp.MustCompile(`-----BEGIN ((?:TRUSTED |X509 )?CERTIFICATE)-----([^-]*)-----END ([A-Z0-9 ]+)-----`)
-	pemComment = regexp.MustCompile(`#[ \t]*-----BEGIN`) // A certificate on a single line, or one with only its first line commented out.
+	pemComment = regexp.MustCompile(`#[^\r\n]*`) // An escaped line break does not end it, because it may be within a certificate.
 	pemSpacing = regexp.MustCompile(`\\+[nr]|[ \t\n\v\f\r\x{a0}]`)
 	pemBase64  = regexp.MustCompile(`^[A-Za-z0-9+/=]+$`)
 )

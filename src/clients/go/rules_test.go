@@ -305,6 +305,12 @@ var rules = map[string]rule{
 	"reports/timeouts": ruleOf(func(given struct{ TimeoutMs int64 }) object {
 		return object{"startJobMs": startJobTimeout(milliseconds(given.TimeoutMs)).Milliseconds(), "reportMs": reportTimeout.Milliseconds()}
 	}),
+	"files/decode": ruleOf(func(given struct{ Base64 []byte }) object {
+		if text, isUTF8 := decodeText(given.Base64); isUTF8 {
+			return object{"text": text}
+		}
+		return object{"text": nil}
+	}),
 	"certificates/extract": ruleOf(func(given struct{ Text string }) object {
 		return object{"certificates": extractCertificates(given.Text)}
 	}),

@@ -53,6 +53,7 @@ import {
   otherClusterCode,
   type TryResult,
 } from "../../../src/clients/typescript/transport/classify.ts";
+import { decodeText } from "../../../src/clients/typescript/transport/credential-files.ts";
 import {
   advanceElapsed,
   beginElapsed,
@@ -319,6 +320,10 @@ const rules: Readonly<Record<string, (given: never) => object>> = {
     await claims.report({ sessionId: "s", claimId }, { outcome: "failed" });
     return { startJobMs: sent[0]?.timeoutMs, reportMs: sent[1]?.timeoutMs };
   },
+
+  "files/decode": ({ base64 }: { base64: string }) => ({
+    text: decodeText(Buffer.from(base64, "base64")) ?? null,
+  }),
 
   "certificates/extract": ({ text }: { text: string }) => ({ certificates: extractCertificates(text) }),
 };

@@ -76,7 +76,6 @@ const supplierCalls = ({ events }: Driver): number => events.filter(({ event }) 
 const caOf = ({ cluster }: Scene): string => join(cluster.directory, "tls/ca.crt");
 const overTls = (url: string): string => url.replace("http:", "https:");
 const withoutScheme = (url: string): string => url.replace("http://", "");
-const utf16 = (text: string): Buffer => Buffer.from(`\ufeff${text.replaceAll("\n", "\r\n")}`, "utf16le");
 
 interface Inputs {
   readonly endpoints: (url: string) => string;
@@ -90,9 +89,8 @@ const inputs: Readonly<Record<string, Inputs>> = {
     endpoints: (url) => ` ${url.replace("http:", "HTTPS:")}/ , `,
     save: (text) => `\ufeff${text.replaceAll("\n", "\r\n")}`,
   },
-  PowerShell: { endpoints: (url) => `${overTls(url)}/v1`, save: utf16 },
   "CR, no final newline": {
-    endpoints: withoutScheme,
+    endpoints: (url) => `${withoutScheme(url)}/v1`,
     save: (text) => text.trim().replaceAll("\n", "\r"),
     caComment: "# Zürich\n",
   },
@@ -127,7 +125,7 @@ export const credentials: readonly Scenario[] = [
     },
   },
   {
-    title: "reads endpoints, CA files and token files however they were typed or saved",
+    title: "reads endpoints, CA files and token files in each documented form",
     needs: ["tls"],
     cluster: startSecuredCluster,
     async run(scene) {
@@ -147,6 +145,26 @@ export const credentials: readonly Scenario[] = [
         expect(await client.request(scene.name(name)).reply, name).toHaveProperty("fence");
         expect(proxy.hasSeenToken, "a token in plaintext").toBe(false);
         client.signal("SIGKILL");
+      }
+    },
+  },
+  {
+    title: "rejects a token or CA file that is not UTF-8, and names the file and the remedy",
+    needs: ["tls"],
+    async run(scene) {
+      const files = {
+        HOLDFAST_TOKEN_FILE: Buffer.from("\ufeffhft_secret\r\n", "utf16le"),
+        HOLDFAST_CA: Buffer.from(`# Zürich\n${rootCertificates[0]}`, "latin1"),
+      };
+      for (const [variable, content] of Object.entries(files)) {
+        const file = join(scene.cluster.directory, scene.prefix.replace("/", `.${variable}`));
+        writeFileSync(file, content);
+
+        const started = scene.client({ environment: { [variable]: file } });
+
+        await expect(started.then(({ client }) => client.lock(scene.name("a")))).rejects.toThrow(
+          new RegExp(`${file}.* save it as UTF-8`),
+        );
       }
     },
   },
@@ -176,7 +194,11 @@ export const credentials: readonly Scenario[] = [
     cluster: startSecuredCluster,
     async run(scene) {
       const [pem, file] = [readFileSync(caOf(scene), "utf8"), join(scene.cluster.directory, "retired.crt")];
-      for (const text of [pem.replace(/^(?=.)/gm, "# "), `# ${pem}`]) {
+      for (const text of [
+        pem.replace(/^(?=.)/gm, "# "),
+        `# ${pem}`,
+        `# retired: ${pem.replaceAll("\n", "\\n")}`,
+      ]) {
         writeFileSync(file, text);
 
         const started = scene.client({ environment: { HOLDFAST_CA: file }, spell: overTls });

@@ -7,6 +7,7 @@ import os
 import re
 import ssl
 import time
+from pathlib import Path
 from typing import Callable
 
 from ._classify import Reply
@@ -21,9 +22,10 @@ _LOAD_WAIT_SECONDS = 0.2  # How long a rejected keepalive waits for the token fi
 _FALLBACK_SECONDS = 30.0  # How long until a JWT that a node could not verify is tried again.
 _STALE = [-1]  # Matches no modification times, so the next check reads the files again.
 _BLOCK = re.compile(r"-----BEGIN ((?:TRUSTED |X509 )?CERTIFICATE)-----([^-]*)-----END \1-----")
-# A certificate on a single line, or one with only its first line commented out.
-_COMMENTED = re.compile(r"#[ \t]*-----BEGIN")
+# An escaped line break does not end a comment, because it may be within a certificate.
+_COMMENT = re.compile(r"#[^\r\n]*")
 _SPACING = re.compile(r"\\+[nr]|[ \t\n\v\f\r\xa0]")
+_TOKEN = re.compile(r"[!-~]+")
 _BASE64 = re.compile(r"[A-Za-z0-9+/=]+")
 
 
@@ -162,7 +164,8 @@ class Credentials:
         if not self._ca:
             return None, True
         try:
-            return _trusting(_read_text(self._ca_file) if self._ca_file else str(self._ca)), True
+            text = decode_text(Path(self._ca_file).read_bytes()) if self._ca_file else str(self._ca)
+            return _trusting(text), True
         except (OSError, ValueError) as error:
             reraise_if_from_handler(error)
             if self._loaded is not None:
@@ -175,7 +178,10 @@ class Credentials:
 
     def _read_token(self) -> str:
         if self._token_file:
-            return _check_token(_read_text(self._token_file), self._token_file)
+            try:
+                return _check_token(decode_text(Path(self._token_file).read_bytes()), self._token_file)
+            except UnicodeError as error:
+                raise ValueError(f"{self._token_file} {error}") from None
         is_given = isinstance(self._token, str) and self._token.strip()
         return _check_token(str(self._token), "the value") if is_given else ""
 
@@ -186,16 +192,17 @@ def _blames_token(reply: Reply) -> bool:
 
 
 def _check_token(text: str, source: str) -> str:
-    if not text.isascii() or len(text.split()) != 1:
+    if not _TOKEN.fullmatch(text.strip()):
         raise ValueError(f"{source} is not a token, which is a single word that starts with hft_")
     return text.strip()
 
 
-def _read_text(path: str | os.PathLike[str]) -> str:
-    with open(path, "rb") as file:
-        content = file.read()
-    is_utf16 = content.startswith((b"\xff\xfe", b"\xfe\xff"))
-    return re.sub(r"\r\n?", "\n", content.decode("utf-16" if is_utf16 else "utf-8-sig", "replace"))
+def decode_text(content: bytes) -> str:
+    """Drops a byte order mark. Rejects NUL, because UTF-16 without a mark would otherwise pass as UTF-8."""
+    if 0 not in content:
+        with contextlib.suppress(UnicodeDecodeError):
+            return content.decode("utf-8-sig")
+    raise UnicodeError("is not UTF-8 text: save it as UTF-8")
 
 
 def _trusting(text: str) -> ssl.SSLContext:
@@ -211,7 +218,7 @@ def _trusting(text: str) -> ssl.SSLContext:
 def extract_certificates(text: str) -> list[str]:
     """Returns each certificate as a well-formed PEM block. Does not check that it is valid X.509."""
     certificates = []
-    for label, content in _BLOCK.findall(_COMMENTED.sub("#", text)):
+    for label, content in _BLOCK.findall(_COMMENT.sub("#", text)):
         body = _SPACING.sub("", content)
         # Dropping other characters too would trust a certificate that is commented out.
         if _BASE64.fullmatch(body):

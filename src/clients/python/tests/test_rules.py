@@ -1,5 +1,6 @@
 """Runs the cases that all client libraries share."""
 
+import base64
 import json
 import math
 from pathlib import Path
@@ -20,7 +21,7 @@ from holdfast._call_queue import CallQueue, QueuedCall
 from holdfast._claims import Claim
 from holdfast._classify import classify
 from holdfast._clock import advance
-from holdfast._credentials import extract_certificates
+from holdfast._credentials import decode_text, extract_certificates
 from holdfast._endpoints import DEV_ENDPOINTS, Endpoints
 from holdfast._hedges import hedge_seconds, next_hedge, retry_seconds
 from holdfast._http import Response
@@ -313,6 +314,14 @@ def run_delivery(given):
 @rule("reports/timeouts")
 def run_timeouts(given):
     return {"startJobMs": ms(start_job_seconds(given["timeoutMs"] / 1000)), "reportMs": ms(REPORT_SECONDS)}
+
+
+@rule("files/decode")
+def run_decode(given):
+    try:
+        return {"text": decode_text(base64.b64decode(given["base64"]))}
+    except UnicodeError:
+        return {"text": None}
 
 
 @rule("certificates/extract")

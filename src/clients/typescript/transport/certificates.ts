@@ -4,14 +4,14 @@
  */
 
 const block = /-----BEGIN ((?:TRUSTED |X509 )?CERTIFICATE)-----([^-]*)-----END \1-----/g;
-/** A certificate on a single line, or one with only its first line commented out. */
-const commented = /#[ \t]*-----BEGIN/g;
+/** An escaped line break does not end it, because it may be within a certificate. */
+const comment = /#[^\r\n]*/g;
 const spacing = /\\+[nr]|[ \t\n\v\f\r\u00a0]/g;
 const base64 = /^[A-Za-z0-9+/=]+$/;
 
 /** Returns each certificate as a well-formed PEM block. Does not check that it is valid X.509. */
 export function extractCertificates(text: string): string[] {
-  return [...text.replace(commented, "#").matchAll(block)].flatMap(([, label, content = ""]) => {
+  return [...text.replace(comment, "#").matchAll(block)].flatMap(([, label, content = ""]) => {
     const body = content.replace(spacing, "");
     // Dropping other characters too would trust a certificate that is commented out.
     if (!base64.test(body)) return [];

@@ -2,6 +2,7 @@
  * Caches token and CA files. Only a file's first read is synchronous. Later ones must not block a thread that renews
  * a lease, because the file may be on a mount that hangs.
  */
+import { isUtf8 } from "node:buffer";
 import { readFileSync, statSync } from "node:fs";
 import { readFile, stat } from "node:fs/promises";
 import { clearTimeout, setTimeout } from "./timers.ts";
@@ -25,17 +26,21 @@ const reloadMsMax = 500;
 export function contentOf(file: string, source: string, validate: Validate): string {
   const known = credentialFiles.get(file);
   if (known !== undefined) return known.text;
-  let content: FileContent;
+  let mtimeMs: number;
+  let bytes: Buffer;
   try {
-    content = { mtimeMs: statSync(file).mtimeMs, text: decode(readFileSync(file)) };
+    [mtimeMs, bytes] = [statSync(file).mtimeMs, readFileSync(file)];
   } catch (error) {
     const { message } = error as Error;
     throw new Error(`${source} points to ${file}, which cannot be read: ${message}`, { cause: error });
   }
-  const problem = validate(content.text);
+  const text = decodeText(bytes);
+  if (text === undefined)
+    throw new Error(`${source} points to ${file}, which is not UTF-8 text: save it as UTF-8`);
+  const problem = validate(text);
   if (problem !== undefined) throw new Error(`${source} points to ${file}, which ${problem}`);
-  credentialFiles.set(file, content);
-  return content.text;
+  credentialFiles.set(file, { mtimeMs, text });
+  return text;
 }
 
 /** Updates a file that `contentOf` has read. Never rejects, and resolves early if the read is slow. */
@@ -59,13 +64,11 @@ export async function reloadFile(file: string, validate: Validate): Promise<void
 async function readIfChanged(file: string, validate: Validate): Promise<void> {
   const { mtimeMs } = await stat(file);
   if (mtimeMs === credentialFiles.get(file)?.mtimeMs) return;
-  const text = decode(await readFile(file));
-  if (validate(text) === undefined) credentialFiles.set(file, { mtimeMs, text });
+  const text = decodeText(await readFile(file));
+  if (text !== undefined && validate(text) === undefined) credentialFiles.set(file, { mtimeMs, text });
 }
 
-/** Decodes UTF-8, or UTF-16 with a byte order mark, and normalizes the line ends. */
-function decode(bytes: Buffer): string {
-  const mark = bytes.toString("hex", 0, 2);
-  const encoding = mark === "fffe" ? "utf-16le" : mark === "feff" ? "utf-16be" : "utf-8";
-  return new TextDecoder(encoding).decode(bytes).replace(/\r\n?/g, "\n");
+/** Drops a byte order mark. Rejects NUL, because UTF-16 without a mark would otherwise pass as UTF-8. */
+export function decodeText(bytes: Buffer): string | undefined {
+  return isUtf8(bytes) && !bytes.includes(0) ? new TextDecoder().decode(bytes) : undefined;
 }

@@ -49,7 +49,7 @@ it.each(["hft_a\n", "\uFEFFhft_a\r\n", "  hft_a  "])(
   },
 );
 
-it.each(["", "hft_a\nhft_b\n", "h\0f\0t\0_\0", "-----BEGIN CERTIFICATE-----\nMII"])(
+it.each(["", "hft_a\nhft_b\n", "-----BEGIN CERTIFICATE-----\nMII"])(
   "a token file containing %j is rejected at client creation, without printing its contents",
   (text) => {
     tokenFile(text);

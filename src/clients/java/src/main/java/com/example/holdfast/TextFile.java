@@ -1,22 +1,26 @@
 package com.example.holdfast;
 
-import static java.nio.charset.StandardCharsets.UTF_16;
-import static java.nio.charset.StandardCharsets.UTF_8;
-
 import java.io.IOException;
+import java.nio.charset.CharacterCodingException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 
-/** Reads a file as editors and shells save it: in UTF-8, or in UTF-16 with a byte order mark. */
+/** Reads a token or CA file as UTF-8. See test/conformance/rules/files.json. */
 final class TextFile {
   private TextFile() {}
 
+  /** Drops a byte order mark. Rejects NUL, because UTF-16 without a mark would otherwise pass as UTF-8. */
   static String read(Path file) throws IOException {
-    return decode(Files.readAllBytes(file));
-  }
-
-  static String decode(byte[] bytes) {
-    int mark = bytes.length < 2 ? 0 : (bytes[0] & 0xff) << 8 | bytes[1] & 0xff;
-    return new String(bytes, mark == 0xfeff || mark == 0xfffe ? UTF_16 : UTF_8).replace("\ufeff", "");
+    String problem = file + " is not UTF-8 text: save it as UTF-8";
+    String text;
+    try {
+      text = Files.readString(file);
+    } catch (CharacterCodingException e) {
+      throw new IOException(problem, e);
+    }
+    if (text.indexOf(0) >= 0) {
+      throw new IOException(problem);
+    }
+    return text.startsWith("\ufeff") ? text.substring(1) : text;
   }
 }

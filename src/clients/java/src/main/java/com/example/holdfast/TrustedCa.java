@@ -4,7 +4,6 @@ import static java.nio.charset.StandardCharsets.UTF_8;
 
 import java.io.ByteArrayInputStream;
 import java.io.IOException;
-import java.nio.file.Files;
 import java.nio.file.Path;
 import java.security.GeneralSecurityException;
 import java.security.KeyStore;
@@ -25,8 +24,8 @@ import javax.net.ssl.X509TrustManager;
 final class TrustedCa implements X509TrustManager {
   private static final Pattern PEM_BLOCK =
       Pattern.compile("-----BEGIN ((?:TRUSTED |X509 )?CERTIFICATE)-----([^-]*)-----END \\1-----");
-  /** A certificate on a single line, or one with only its first line commented out. */
-  private static final Pattern COMMENTED = Pattern.compile("#[ \\t]*-----BEGIN");
+  /** An escaped line break does not end it, because it may be within a certificate. */
+  private static final Pattern COMMENT = Pattern.compile("#[^\\r\\n]*");
   private static final Pattern SPACING = Pattern.compile("\\\\+[nr]|[\\s\\xa0]");
   private static final Pattern BASE64 = Pattern.compile("[A-Za-z0-9+/=]+");
 
@@ -100,34 +99,23 @@ final class TrustedCa implements X509TrustManager {
     KeyStore store = KeyStore.getInstance(KeyStore.getDefaultType());
     store.load(null, null);
     CertificateFactory factory = CertificateFactory.getInstance("X.509");
-    for (byte[] block : blocksOf(file != null ? Files.readAllBytes(file) : pem.getBytes(UTF_8))) {
-      for (Certificate certificate : factory.generateCertificates(new ByteArrayInputStream(block))) {
+    for (String block : extractCertificates(file != null ? TextFile.read(file) : pem)) {
+      // The JDK cannot apply the trust settings in OpenSSL's other blocks.
+      if (block.startsWith("-----BEGIN CERTIFICATE")) {
+        Certificate certificate = factory.generateCertificate(new ByteArrayInputStream(block.getBytes(UTF_8)));
         store.setCertificateEntry("ca" + store.size(), certificate);
       }
     }
     if (store.size() == 0) {
-      throw new CertificateException("it contains no certificate");
+      throw new CertificateException("it contains no valid PEM certificate");
     }
     return store;
-  }
-
-  /** Returns what the JDK should parse. Content without a PEM certificate may be DER or PKCS #7. */
-  private static List<byte[]> blocksOf(byte[] content) {
-    String text = TextFile.decode(content);
-    List<byte[]> blocks = new ArrayList<>();
-    for (String certificate : extractCertificates(text)) {
-      // The JDK cannot apply the trust settings in OpenSSL's other blocks.
-      if (certificate.startsWith("-----BEGIN CERTIFICATE")) {
-        blocks.add(certificate.getBytes(UTF_8));
-      }
-    }
-    return blocks.isEmpty() ? List.of(content) : blocks;
   }
 
   /** Returns each certificate as a well-formed PEM block. Does not check that it is valid X.509. */
   static List<String> extractCertificates(String text) {
     List<String> certificates = new ArrayList<>();
-    for (Matcher block = PEM_BLOCK.matcher(COMMENTED.matcher(text).replaceAll("#")); block.find(); ) {
+    for (Matcher block = PEM_BLOCK.matcher(COMMENT.matcher(text).replaceAll("#")); block.find(); ) {
       String label = block.group(1);
       String body = SPACING.matcher(block.group(2)).replaceAll("");
       // Dropping other characters too would trust a certificate that is commented out.

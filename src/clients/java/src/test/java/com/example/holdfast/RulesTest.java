@@ -9,6 +9,7 @@ import java.nio.file.DirectoryStream;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
+import java.util.Base64;
 import java.util.Collections;
 import java.util.HashMap;
 import java.util.List;
@@ -57,6 +58,7 @@ public final class RulesTest {
       rule("outcomes/term", RulesTest::term),
       rule("reports/delivery", RulesTest::delivery),
       rule("reports/timeouts", RulesTest::timeouts),
+      rule("files/decode", RulesTest::decode),
       rule("certificates/extract",
           given -> Map.of("certificates", TrustedCa.extractCertificates(given.string("text")))));
 
@@ -328,6 +330,17 @@ public final class RulesTest {
 
   private static Map<String, ?> timeouts(Json given) {
     return Map.of("startJobMs", Reports.startJobMs(given.number("timeoutMs")), "reportMs", Reports.REPORT_MS);
+  }
+
+  private static Map<String, ?> decode(Json given) throws IOException {
+    Path file = Files.write(Files.createTempFile("holdfast-", ""), Base64.getDecoder().decode(given.string("base64")));
+    try {
+      return Map.of("text", TextFile.read(file));
+    } catch (IOException e) {
+      return Collections.singletonMap("text", null);
+    } finally {
+      Files.delete(file);
+    }
   }
 
   private static Response responseOf(Json given) throws ProtocolException {
