@@ -94,6 +94,7 @@ const inputs: Readonly<Record<string, Inputs>> = {
     save: (text) => text.trim().replaceAll("\n", "\r"),
     caComment: "# Zürich\n",
   },
+  "pasted from a web page": { endpoints: overTls, save: (text) => `${text.trim()}\u00a0\n` },
   "PEM text": { endpoints: (url) => `${overTls(url)}/v1/` },
 };
 

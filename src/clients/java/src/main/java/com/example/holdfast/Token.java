@@ -103,9 +103,10 @@ final class Token {
   }
 
   static String check(String text, String what) {
-    if (!WORD.matcher(text.strip()).matches()) {
+    String token = text.replace('\u00a0', ' ').strip(); // strip() keeps a no-break space.
+    if (!WORD.matcher(token).matches()) {
       throw new IllegalArgumentException(what + " must be a single word that starts with hft_.");
     }
-    return text.strip();
+    return token;
   }
 }
