@@ -10,9 +10,8 @@ type verdict int
 
 const (
 	noResponse   verdict = iota
-	notNode              // A proxy's own response, for example. The request's outcome is unknown.
+	notNode              // A proxy's own response, or one to a wrong path. The request's outcome is unknown.
 	otherCluster         // The request had no effect.
-	noRoute              // The node does not serve the endpoint's path prefix.
 	redirected
 	retryable
 	final
@@ -29,7 +28,7 @@ func classify(r response, clusterID string, hasPrefix bool) (v verdict, needsTok
 	case r.Code == "wrong-cluster" || clusterID != "" && r.cluster != "" && r.cluster != clusterID:
 		return otherCluster, false
 	case hasPrefix && (r.status == http.StatusNotFound && r.Missing == "" || r.status == http.StatusMethodNotAllowed):
-		return noRoute, false
+		return notNode, false // Such a 404 must not pass for the end of a session.
 	case r.status == http.StatusTemporaryRedirect:
 		return redirected, false
 	case r.status >= 300 && (r.Code == "" || r.Code == "tls-required" || isTransientStatus(r.status)):

@@ -3,7 +3,6 @@ package holdfast
 import (
 	"net/http"
 	"net/http/httptest"
-	"strings"
 	"testing"
 	"time"
 )
@@ -28,16 +27,4 @@ func TestAloneFollowsAGatewaysRedirect(t *testing.T) {
 	gateway := httptest.NewServer(http.RedirectHandler(node.URL, http.StatusTemporaryRedirect))
 	t.Cleanup(gateway.Close)
 	check(t, mustLock(t, newClient(t, Options{Endpoints: []string{gateway.URL}}), "redirected").Unlock())
-}
-
-func TestAloneIgnoresAStrayPathAtAGateway(t *testing.T) {
-	t.Parallel()
-	gateway := between(t, func(w http.ResponseWriter, r *http.Request, leader http.Handler) {
-		if strings.HasPrefix(r.URL.Path, "/v1/") {
-			leader.ServeHTTP(w, r)
-		} else {
-			http.NotFound(w, r)
-		}
-	})
-	check(t, mustLock(t, newClient(t, Options{Endpoints: []string{gateway.URL + "/stray"}}), "stray").Unlock())
 }

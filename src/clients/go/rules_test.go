@@ -82,7 +82,7 @@ func ruleOf[Given any](run func(Given) object) rule {
 var rules = map[string]rule{
 	"responses/classify": ruleOf(func(given givenResponse) object {
 		names := map[verdict]string{
-			notNode: "not-node", otherCluster: "other-cluster", noRoute: "no-route", redirected: "redirect", retryable: "retryable", final: "final",
+			notNode: "not-node", otherCluster: "other-cluster", redirected: "redirect", retryable: "retryable", final: "final",
 		}
 		r := given.classified()
 		return object{"verdict": names[r.verdict], "needsToken": r.needsToken}

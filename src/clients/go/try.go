@@ -17,13 +17,11 @@ const overdueMax = 5 * time.Second
 
 // activity is the part of an address that the table's rules do not read.
 type activity struct {
-	failure          error
-	ignoresPrefix    bool   // A node or gateway has shown that it has no route under the address's path.
-	hasWorkingPrefix bool   // A node has served a request under that path.
-	short            []*try // In flight, and no long polls.
-	slow             []*try // See failover.go.
-	query            *try   // See discovery.go.
-	isWatched        bool
+	failure   error
+	short     []*try // In flight, and no long polls.
+	slow      []*try // See failover.go.
+	query     *try   // See discovery.go.
+	isWatched bool
 }
 
 // The mutex of nodes guards a try's last seven fields.
@@ -70,35 +68,29 @@ func (t *try) hasUsed(share float64) bool {
 }
 
 // exchange returns an error, and no body, unless a node of this cluster responded or a gateway redirected.
-func (n *nodes) exchange(ctx context.Context, t *try, timeout time.Duration) (result response, err error) {
+func (n *nodes) exchange(ctx context.Context, t *try, timeout time.Duration) (response, error) {
 	defer n.endTry(t)
 	if ahead, wait := n.beginTry(t, timeout); ahead != nil {
 		sleepUnless(ctx, wait, ahead.done)
 	}
-	for result.verdict = noRoute; result.verdict == noRoute; {
-		n.mutex.Lock()
-		d, cluster := destination{base: t.address.url, route: &t.route, onUnreached: func() { n.recordUnreached(t) }}, n.cluster
-		if t.address.ignoresPrefix {
-			d.base, _ = addressOf(d.base)
-		}
-		if t.cluster != nil {
-			cluster = t.cluster
-		}
-		d.clusterID = cluster.id
-		n.mutex.Unlock()
-
-		result, err = n.sendAuthenticated(t.request, func(token string) (response, error) {
-			if t.operation != "" {
-				return n.sendBatchable(ctx, d, t.request, token, timeout-time.Since(t.sent))
-			}
-			return n.send(ctx, d, t.request, token, timeout-time.Since(t.sent))
-		})
-		if err != nil && ctx.Err() != nil || err == errUnbatched {
-			return response{}, err
-		}
-		result, err = n.record(t, hasPrefix(d.base), result, err)
+	n.mutex.Lock()
+	d, cluster := destination{base: t.address.url, route: &t.route, onUnreached: func() { n.recordUnreached(t) }}, n.cluster
+	if t.cluster != nil {
+		cluster = t.cluster
 	}
-	return result, err
+	d.clusterID = cluster.id
+	n.mutex.Unlock()
+
+	result, err := n.sendAuthenticated(t.request, func(token string) (response, error) {
+		if t.operation != "" {
+			return n.sendBatchable(ctx, d, t.request, token, timeout-time.Since(t.sent))
+		}
+		return n.send(ctx, d, t.request, token, timeout-time.Since(t.sent))
+	})
+	if err != nil && ctx.Err() != nil || err == errUnbatched {
+		return response{}, err
+	}
+	return n.record(t, result, err)
 }
 
 // beginTry returns a try to wait for, or nil. A client with one caller then needs one connection, even if the node is slow.
@@ -140,15 +132,12 @@ func (n *nodes) recordUnreached(t *try) {
 	n.maybeConnectBeside(t.address)
 }
 
-func (n *nodes) record(t *try, hasPrefix bool, result response, err error) (response, error) {
+func (n *nodes) record(t *try, result response, err error) (response, error) {
 	n.mutex.Lock()
 	defer n.mutex.Unlock()
 	a := t.address
 	if err == nil {
-		result.verdict, result.needsToken = classify(result, n.cluster.id, hasPrefix)
-	}
-	if result.verdict == notNode && hasPrefix && !a.hasWorkingPrefix && !result.needsToken && !isTransientStatus(result.status) {
-		result.verdict = noRoute // The path may be a stray one, at a gateway that routes only /v1/.
+		result.verdict, result.needsToken = classify(result, n.cluster.id, hasPrefix(a.url))
 	}
 	switch result.verdict {
 	case noResponse:
@@ -160,12 +149,8 @@ func (n *nodes) record(t *try, hasPrefix bool, result response, err error) (resp
 			n.recordFailure(a, stateFailed, why)
 		}
 		return response{}, err
-	case noRoute:
-		a.ignoresPrefix = true
-		return response{verdict: noRoute}, nil
 	case notNode:
-		a.ignoresPrefix = false // A gateway may have been reconfigured.
-		n.recordFailure(a, stateFailed, fmt.Errorf("%s responded with %d, but is not a Holdfast node", a.url, result.status))
+		n.recordFailure(a, stateFailed, notNodeError(a.url, result.status))
 		return response{verdict: notNode, status: result.status, needsToken: result.needsToken, token: result.token}, a.failure
 	case otherCluster:
 		n.recordFailure(a, stateFailed, fmt.Errorf("%s belongs to another cluster", a.url))
@@ -174,9 +159,15 @@ func (n *nodes) record(t *try, hasPrefix bool, result response, err error) (resp
 		}
 		return response{verdict: otherCluster, cluster: result.cluster}, a.failure
 	}
-	a.hasWorkingPrefix = a.hasWorkingPrefix || hasPrefix && result.node != ""
 	n.recordResponse(t, result)
 	return result, nil
+}
+
+func notNodeError(url string, status int) error {
+	if hasPrefix(url) && (status == http.StatusNotFound || status == http.StatusMethodNotAllowed) {
+		return fmt.Errorf("%s responded with %d, so its path is probably wrong: remove the path, unless a gateway requires one", url, status)
+	}
+	return fmt.Errorf("%s responded with %d, but is not a Holdfast node", url, status)
 }
 
 // The callers of the remaining methods hold the mutex.

@@ -53,8 +53,10 @@ it("gets the follower's own backup, with a warning, if the follower does not pro
   expect(result).toMatchObject({ code: 0, stderr: expect.stringContaining("serves the backup") });
 });
 
-it("ignores a stray path in a node's address", async () => {
-  expect(await backUp("stray.backup", `${follower}/anything`)).toMatchObject({ code: 0 });
+it("names a wrong path in a node's address", async () => {
+  const result = await backUp("stray.backup", `${follower}/anything`);
+
+  expect(result).toMatchObject({ code: 69, stderr: expect.stringContaining("/anything responded with") });
 });
 
 it("retries a download that a failover interrupts", async () => {

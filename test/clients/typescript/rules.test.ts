@@ -133,7 +133,7 @@ const rules: Readonly<Record<string, (given: never) => object>> = {
     const result = classified(given);
     const base = given.hasPrefix === true ? `${origin}/prefix` : origin;
     return {
-      verdict: isNoRoute(base, result) ? "no-route" : verdictOf(result),
+      verdict: isNoRoute(base, result) ? "not-node" : verdictOf(result),
       needsToken: needsToken(result),
     };
   },

@@ -125,12 +125,34 @@ export const proxies: readonly Scenario[] = [
     },
   },
   {
-    title: "ignores a stray path in a node's address",
+    title: "fails at once and names the path if a node or a gateway has no route under it",
     needs: ["failover"],
     async run(scene) {
-      const { client } = await scene.client({ ttlMs, spell: (url) => `${url}/anything` });
+      for (const ownResponse of [undefined, { status: "404 Not Found" }]) {
+        const { client, proxy } = await scene.client({
+          timeoutMs: 600_000,
+          spell: (url) => `${url}/anything`,
+        });
+        proxy.respondItself(ownResponse);
+
+        const { message } = await client.request(scene.name("a")).reply;
+
+        expect(message).toMatch(/\/anything responded with .*404, so its path is probably wrong/);
+      }
+    },
+  },
+  {
+    title: "keeps its lock if only some of its endpoints have a wrong path",
+    needs: ["failover"],
+    async run(scene) {
+      let count = 0;
+      const { client, proxy } = await scene.client({
+        ttlMs,
+        spell: (url) => (count++ === 0 ? `${url}/anything` : url),
+      });
       const hold = await client.lock(scene.name("a"));
 
+      proxy.reset();
       await pause(ttlMs + 1_000);
 
       expect(await client.holds(hold)).toBe(true);

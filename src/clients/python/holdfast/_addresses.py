@@ -39,7 +39,6 @@ class Address:
         self.rotations, self._rotate_at = 0, -math.inf  # Since its last success.
         # The table's rules do not read the rest.
         self.failure = ""
-        self.ignores_prefix = False  # A node has shown that it has no route under the address's path.
         self.short: dict[Try, None] = {}  # In flight, and no long polls.
         self.slow: dict[Try, None] = {}  # See _failover.py.
         self.query: Try | None = None  # See _discovery.py.

@@ -15,9 +15,8 @@ _TRANSIENT = (408, 502, 503, 504)
 
 
 class Verdict(enum.Enum):
-    NOT_NODE = enum.auto()  # A proxy's own response, for example. The request's outcome is unknown.
+    NOT_NODE = enum.auto()  # A proxy's own response, or one to a wrong path. The outcome is unknown.
     OTHER_CLUSTER = enum.auto()  # The request had no effect.
-    NO_ROUTE = enum.auto()  # The node does not serve the endpoint's path prefix.
     REDIRECT = enum.auto()
     RETRYABLE = enum.auto()
     FINAL = enum.auto()
@@ -51,15 +50,24 @@ class Reply(NamedTuple):
 class Unusable(OSError):
     """The response is not from a node of this cluster, so only its status and cluster ID are kept."""
 
-    def __init__(self, origin: str, reply: Reply) -> None:
+    def __init__(self, url: str, reply: Reply) -> None:
         self.status, self.cluster_id = reply.status, reply.cluster_id
         self.is_permanent = reply.is_permanent
-        is_node = reply.verdict is not Verdict.NOT_NODE
-        not_node = f"responded with {reply.status}, but is not a Holdfast node"
-        super().__init__(f"{origin} {'belongs to another cluster' if is_node else not_node}")
+        if reply.verdict is not Verdict.NOT_NODE:
+            text = "belongs to another cluster"
+        elif has_prefix(url) and reply.status in (404, 405):
+            text = f"responded with {reply.status}, so its path is probably wrong"
+            text += ": remove the path, unless a gateway requires one"
+        else:
+            text = f"responded with {reply.status}, but is not a Holdfast node"
+        super().__init__(f"{url} {text}")
 
 
-def classify(response: Response, cluster_id: str, has_prefix: bool) -> Reply:
+def has_prefix(url: str) -> bool:
+    return url.count("/") > 2
+
+
+def classify(response: Response, cluster_id: str, is_prefixed: bool) -> Reply:
     """`cluster_id` is empty while it is unknown."""
     status, headers = response.status, response.headers
     needs_token = status == 401
@@ -73,9 +81,10 @@ def classify(response: Response, cluster_id: str, has_prefix: bool) -> Reply:
     reported = headers.get("holdfast-cluster", "")
     if body.get("code") == "wrong-cluster" or (cluster_id and reported and reported != cluster_id):
         return Reply(Verdict.OTHER_CLUSTER, status, {}, {}, reported, False)
-    if has_prefix and (status == 405 or (status == 404 and "missing" not in body)):
-        verdict = Verdict.NO_ROUTE
-    elif status == 307:
+    if is_prefixed and (status == 405 or (status == 404 and "missing" not in body)):
+        # Such a 404 must not pass for the end of a session.
+        return Reply(Verdict.NOT_NODE, status, {}, {}, "", False)
+    if status == 307:
         verdict = Verdict.REDIRECT
     elif status in _TRANSIENT or parsed is None or body.get("code") == "tls-required":
         verdict = Verdict.RETRYABLE

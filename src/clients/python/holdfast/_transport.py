@@ -13,7 +13,7 @@ import time
 
 from ._address_table import AddressTable
 from ._addresses import State, Try
-from ._classify import Reply, Unusable, Verdict, classify
+from ._classify import Reply, Unusable, Verdict, classify, has_prefix
 from ._concurrency import Tick
 from ._credentials import Credentials
 from ._endpoints import Endpoints, explain_failure, origin_of, without_prefix
@@ -112,12 +112,8 @@ class Transport:
 
     def _send_to_node(self, attempt: Try, cluster: Cluster, tick: Tick) -> Reply:
         address, url = attempt.address, attempt.address.url
-        reply = self._send(without_prefix(url) if address.ignores_prefix else url, attempt, cluster, tick)
-        if reply.verdict is Verdict.NO_ROUTE:
-            address.ignores_prefix = True
-            reply = self._send(without_prefix(url), attempt, cluster, tick)
+        reply = self._send(url, attempt, cluster, tick)
         if reply.verdict is Verdict.NOT_NODE:
-            address.ignores_prefix = False  # A gateway may have been reconfigured.
             raise Unusable(url, reply)
         if reply.verdict is Verdict.OTHER_CLUSTER:
             address.is_trusted = url in self.endpoints.given
@@ -200,7 +196,7 @@ class Transport:
                 if request.is_keepalive:
                     self.credentials.maybe_load_in_background()
                 raise
-            return classify(response, self._identity.cluster.id, has_prefix=base.count("/") > 2)
+            return classify(response, self._identity.cluster.id, has_prefix(base))
 
         return self.credentials.authenticate(send, tick if request.is_background else None)
 

@@ -37,8 +37,7 @@ export class Discovery {
       configurationIndex !== addresses.configurationIndex || sentMs >= addresses.discoverAtMs;
     const refreshed = isOutdated ? this.refresh(address) : undefined;
     if (renewal !== undefined) {
-      for (const each of table.resize(renewal.keepAliveNodes))
-        addresses.host.closeIdle?.(addresses.baseOf(each));
+      for (const each of table.resize(renewal.keepAliveNodes)) addresses.host.closeIdle?.(each.url);
       const grow = (): void => this.maybeGrow(table.size, { ...clusterQuery, signal: request.signal });
       // Without the members' IDs, the next address may lead to the same node.
       if (refreshed === undefined) grow();

@@ -102,10 +102,7 @@ export function classify(origin: string, received: ClientHttpResponse, expectedI
       reason,
       isPermanent: code === "tls-required",
     });
-  if (body === undefined) {
-    const text = `${origin} responded with status ${status}, but is not a Holdfast node`;
-    return fail({ kind: "foreign", text, status });
-  }
+  if (body === undefined) return fail(notNodeFailure(origin, status));
   const [response, term] = [toApiResponse(received, body), Number(headers["holdfast-term"])];
   return { kind: "response", response, term, node, clusterId };
 }
@@ -116,14 +113,22 @@ export function needsToken(result: TryResult): boolean {
   return result.kind === "failure" && result.failure.status === 401;
 }
 
-/** Returns true if the node does not serve the path prefix of the endpoint `base`. */
+/** Returns true if the response may mean that the node has no route under the path prefix of the endpoint `base`. */
 export function isNoRoute(base: string, result: TryResult): boolean {
   if (result.kind !== "response" || !hasPath(base)) return false;
   const { response } = result;
   return response.status === 405 || (response.status === 404 && problemOf(response).missing === undefined);
 }
 
-export function hasPath(url: string): boolean {
+export function notNodeFailure(base: string, status: number): Pick<TryFailure, "kind" | "text" | "status"> {
+  const cause =
+    hasPath(base) && (status === 404 || status === 405)
+      ? "so its path is probably wrong: remove the path, unless a gateway requires one"
+      : "but is not a Holdfast node";
+  return { kind: "foreign", text: `${base} responded with status ${status}, ${cause}`, status };
+}
+
+function hasPath(url: string): boolean {
   return url.includes("/", "https://".length);
 }
 

@@ -378,11 +378,14 @@ describe("an endpoint's path", () => {
     expect(sent.slice(1)).toEqual([`${gateway}/locks/v1/locks`, `${n1}/v1/locks`]);
   });
 
-  it("is dropped if the node has no route under it", async () => {
+  it("is named in the error if the node has no route under it", async () => {
     services = { [n1]: node("leader", "a") };
-    const requests = client([`${n1}/anything`]);
 
-    expect(await after(10, requests.request(keepAlive))).toMatchObject({ status: 200 });
-    expect(requests.endpoints).toEqual([n1]);
+    const error = await after(10, client([`${n1}/anything`]).request(listLocks));
+
+    expect(error).toMatchObject({ name: "NoResponse", isInDoubt: false });
+    expect((error as Error).message).toMatchInlineSnapshot(
+      `"http://n1/anything responded with status 404, so its path is probably wrong: remove the path, unless a gateway requires one"`,
+    );
   });
 });

@@ -44,15 +44,6 @@ public final class TransportTest {
   }
 
   @Test
-  public void ignoresAStrayPathAtAGatewayThatRoutesOnlyV1() throws Exception {
-    String notFound = "HTTP/1.1 404 X\r\nContent-Length: 0\r\n\r\n";
-    try (MockNode gateway = new MockNode(request -> request.startsWith("GET /v1/") ? OK : notFound);
-        Holdfast client = connect(gateway.url() + "/stray")) {
-      expect(7L, fence(client));
-    }
-  }
-
-  @Test
   public void readsChunkedCloseDelimitedAndInterimResponses() throws Exception {
     String chunks = "1;x=y\r\n{\r\n" + Integer.toHexString(HOLDERS.length() - 1) + "\r\n" + HOLDERS.substring(1);
     for (String bytes : List.of(

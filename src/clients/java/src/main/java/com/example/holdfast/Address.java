@@ -40,10 +40,6 @@ final class Address {
 
   // The table's rules do not read the rest.
   HoldfastException failure;
-  /** A node or gateway has shown that it has no route under the address's path. */
-  boolean ignoresPrefix;
-  /** A node has served a request under that path. */
-  boolean hasWorkingPrefix;
   /** The recent tries, except long polls. */
   final List<Try> shortTries = new ArrayList<>();
   /** The latest query of {@link Discovery}, or null. */

@@ -144,18 +144,10 @@ final class Try {
   }
 
   private void send() {
-    String base = address.ignoresPrefix ? Nodes.withoutPrefix(address.url) : address.url;
     ClusterIdCheck.Identity identity = request.identity != null ? request.identity : cluster.idCheck.current;
-    exchange = cluster.transport.send(base, request, identity.id, scope, response -> {
-      boolean hasPrefix = !base.equals(Nodes.withoutPrefix(base));
-      response.verdict = Verdict.of(response, cluster.idCheck.current.id, hasPrefix);
-      if (response.verdict == Verdict.NO_ROUTE || hasPrefix && mayBeStrayPath(response)) {
-        address.ignoresPrefix = true;
-        send();
-      } else {
-        address.hasWorkingPrefix |= hasPrefix && !response.node.isEmpty();
-        finish(response);
-      }
+    exchange = cluster.transport.send(address.url, request, identity.id, scope, response -> {
+      response.verdict = Verdict.of(response, cluster.idCheck.current.id, hasPrefix());
+      finish(response);
     });
   }
 
@@ -164,10 +156,8 @@ final class Try {
     scope.finish(() -> (isLeft ? whenLate : then).accept(record(response)));
   }
 
-  /** A gateway that routes only /v1/ responds itself to any other path. */
-  private boolean mayBeStrayPath(Response response) {
-    return response.verdict == Verdict.NOT_NODE && !address.hasWorkingPrefix
-        && !Verdict.needsToken(response) && Verdict.isPermanent(response);
+  private boolean hasPrefix() {
+    return !address.url.equals(Nodes.withoutPrefix(address.url));
   }
 
   private Response record(Response response) {
@@ -179,8 +169,10 @@ final class Try {
       recordSilence();
       return response;
     } else if (response.verdict == Verdict.NOT_NODE) {
-      address.ignoresPrefix = false; // A gateway may have been reconfigured.
-      String why = address.url + " responded with " + response.status + ", but is not a Holdfast node";
+      String cause = hasPrefix() && (response.status == 404 || response.status == 405)
+          ? "so its path is probably wrong: remove the path, unless a gateway requires one"
+          : "but is not a Holdfast node";
+      String why = address.url + " responded with " + response.status + ", " + cause;
       failed = Response.unavailable(why, Verdict.isPermanent(response) ? new ProtocolException(why) : null);
     } else if (response.verdict == Verdict.OTHER_CLUSTER) {
       failed = Response.unavailable(address.url + " belongs to another cluster", null);

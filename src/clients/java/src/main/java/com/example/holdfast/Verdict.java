@@ -5,12 +5,10 @@ import java.util.Set;
 /** What a response, or one result in a batch, means for routing. Nothing else interprets a response for that. */
 enum Verdict {
   NO_RESPONSE,
-  /** A proxy's own response, for example. The request's outcome is unknown. */
+  /** A proxy's own response, or one to a wrong path. The request's outcome is unknown. */
   NOT_NODE,
   /** The request had no effect. */
   OTHER_CLUSTER,
-  /** The node does not serve the endpoint's path prefix. */
-  NO_ROUTE,
   REDIRECT,
   RETRYABLE,
   FINAL;
@@ -31,7 +29,7 @@ enum Verdict {
         || !clusterId.isEmpty() && !reported.isEmpty() && !reported.equals(clusterId)) {
       return OTHER_CLUSTER;
     } else if (hasPrefix && (status == 405 || status == 404 && !response.body.has("missing"))) {
-      return NO_ROUTE;
+      return NOT_NODE; // Such a 404 must not pass for the end of a session.
     } else if (status == 307) {
       return REDIRECT;
     }
