@@ -6,6 +6,7 @@ import { Driver, type DriverCommand } from "./driver.ts";
 import type { Feature } from "./features.ts";
 import type { HostNames } from "./host-names.ts";
 import { Operator } from "./operator.ts";
+import type { PrivateNetwork } from "./private-network.ts";
 import { ClientProxy } from "./proxy.ts";
 
 export interface Scenario {
@@ -38,6 +39,8 @@ export interface ClientOptions {
   readonly handlesSigterm?: boolean;
   /** If set, the client reaches the proxy by these names. */
   readonly hostNames?: HostNames;
+  /** If set, the client runs in this network, and uses the default endpoints. */
+  readonly network?: PrivateNetwork;
   /** Rewrites each endpoint as the user might have typed it. */
   readonly spell?: (url: string) => string;
   /** The URLs of nodes that will join later. */
@@ -91,7 +94,7 @@ export class Scene {
     const { timeoutMs, tokenFile, handlesSigterm, hostNames, spell = (url) => url, laterUrls = [] } = options;
     const proxy = await ClientProxy.start([...this.cluster.urls, ...laterUrls], hostNames !== undefined);
     const endpoints = nodeUrls.map((url) => spell(proxy.urlOf(url))).join();
-    const client = new Driver(hostNames?.wrap(this.#command) ?? this.#command, {
+    const client = new Driver((options.network ?? hostNames)?.wrap(this.#command) ?? this.#command, {
       HOLDFAST_ENDPOINTS: endpoints,
       ...environment,
     });

@@ -6,7 +6,9 @@ import "time"
 
 const (
 	defaultTimeout = 10 * time.Second
-	redirectsMax   = 5
+	// absentTimeout replaces it at the default endpoints, until something has listened there.
+	absentTimeout = 2 * time.Second
+	redirectsMax  = 5
 )
 
 // backoffPause returns the pause after a failure. pauses is the number of the request's earlier ones.
@@ -20,11 +22,6 @@ func requestedPause(failure response, failingFor time.Duration) time.Duration {
 		return 0
 	}
 	return milliseconds(failure.RetryAfterMs)
-}
-
-// mayFailFast reports whether refused connections may end a request before its timeout. See outages.json.
-func mayFailFast(hasEndpoints, hasResponded, hasTimeout, hasListener bool) bool {
-	return !hasEndpoints && !hasResponded && !hasTimeout && !hasListener
 }
 
 func backoffCeiling(elapsed time.Duration) time.Duration {

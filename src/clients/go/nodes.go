@@ -19,11 +19,11 @@ type nodes struct {
 	lastFailure atomic.Pointer[error] // Of any attempt, for a call that gives up while the session is opening.
 
 	transport
-	given      []string // The configured endpoints.
-	timeout    time.Duration
-	hasTimeout bool // The caller set Options.Timeout, perhaps because the nodes start together with the application.
-	places     places
-	slots      map[lane]chan struct{}
+	given     []string // The configured endpoints.
+	timeout   time.Duration
+	failsFast bool // It has the default endpoints and the default timeout.
+	places    places
+	slots     map[lane]chan struct{}
 
 	mutex              sync.Mutex
 	table              addressTable
@@ -44,12 +44,12 @@ type nodes struct {
 
 func newNodes(options Options) (*nodes, error) {
 	n := &nodes{
-		timeout: options.Timeout, hasTimeout: options.Timeout != 0,
+		timeout: options.Timeout,
 		slots:   newSlots(),
 		cluster: newIdentity(""), firstIDs: map[string]string{},
 	}
 	n.background, n.stopBackground = context.WithCancel(context.Background())
-	if !n.hasTimeout {
+	if n.timeout == 0 {
 		n.timeout = defaultTimeout
 	}
 	if err := n.configure(options); err != nil {
@@ -64,6 +64,7 @@ func newNodes(options Options) (*nodes, error) {
 	if n.given, err = endpointURLs(endpoints, isSecured); err != nil {
 		return nil, err
 	}
+	n.failsFast = options.Timeout == 0 && areDefaultEndpoints(n.given)
 	n.resetAddresses()
 	return n, nil
 }

@@ -278,10 +278,6 @@ var rules = map[string]rule{
 		return object{"isMixed": s.mismatch() != nil}
 	}),
 
-	"outages/fail-fast": ruleOf(func(given struct{ HasEndpoints, HasResponded, HasTimeout, HasListener bool }) object {
-		return object{"mayFailFast": mayFailFast(given.HasEndpoints, given.HasResponded, given.HasTimeout, given.HasListener)}
-	}),
-
 	"outcomes/work": ruleOf(func(given givenWork) object {
 		run := workRun{isSkipped: given.Work == "skipped", isRecording: given.Work == "recorded" || given.Work == "not-recorded"}
 		outcome, cause := given.outcome(run)

@@ -13,7 +13,6 @@ import type { OutcomeReport } from "../../../src/clients/typescript/protocol/out
 import { type AddressState, AddressTable } from "../../../src/clients/typescript/routing/address-table.ts";
 import { type Backoff, backoffMs } from "../../../src/clients/typescript/routing/backoff.ts";
 import { hasMajority } from "../../../src/clients/typescript/routing/cluster-id-check.ts";
-import { mayFailFast, type OutageFacts } from "../../../src/clients/typescript/routing/fail-fast.ts";
 import {
   type HedgeFailure,
   hedgeMs,
@@ -283,8 +282,6 @@ const rules: Readonly<Record<string, (given: never) => object>> = {
     await requests.checkCluster().catch(() => undefined);
     return { isMixed: requests.mismatch?.failure.code === "two-clusters" };
   },
-
-  "outages/fail-fast": (given: OutageFacts) => ({ mayFailFast: mayFailFast(given) }),
 
   "outcomes/work"({ work, loss }: GivenWork) {
     const error = { threw: new Error(work), "not-recorded": new NotRecordedError("a", new Error(work)) }[

@@ -257,10 +257,13 @@ final class JavaDriver {
 
   private Map<String, ?> open() {
     var builder = Holdfast.builder().ttl(duration("ttlMs"))
-        .timeout(request.containsKey("timeoutMs") ? duration("timeoutMs") : Duration.ofSeconds(30))
         .callListener(call -> JsonLines.write(Map.of("event", "call", "name", call.name(), "outcome", call.outcome())))
         .stateListener(state -> JsonLines.write(Map.of("event", "state", "state", state.name().toLowerCase())))
         .waitFailedListener(wait -> JsonLines.write(Map.of("event", "wait-failed", "name", wait.name())));
+    Duration timeout = request.containsKey("timeoutMs") ? duration("timeoutMs") : Duration.ofSeconds(30);
+    if (!timeout.isZero()) {
+      builder.timeout(timeout);
+    }
     if (request.containsKey("endpoints")) {
       builder.endpoints(((List<?>) request.get("endpoints")).toArray(new String[0]));
     }

@@ -48,7 +48,7 @@ class Driver:
             request.get("endpoints"),
             ttl=seconds(request["ttlMs"]),
             as_=request.get("as"),
-            timeout=seconds(request.get("timeoutMs", 30_000)),
+            timeout=seconds(request.get("timeoutMs", 30_000) or None),
             token=(lambda: supply(request["tokenFile"])) if "tokenFile" in request else None,
             on_wait_failed=lambda failure: emit(event="wait-failed", name=failure.name),
             on_call=lambda call: emit(event="call", name=call.name, outcome=call.outcome),

@@ -48,7 +48,7 @@ const operations = {
       endpoints,
       ttlMs,
       as,
-      timeoutMs,
+      timeoutMs: timeoutMs || undefined,
       maxStallMs: setsClock ? 0 : undefined,
       token: tokenFile && (() => supply(tokenFile)),
       onWaitFailed: ({ name }) => emit({ event: "wait-failed", name }),

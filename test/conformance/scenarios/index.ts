@@ -5,6 +5,7 @@ import { callQueue } from "./call-queue.ts";
 import { cluster } from "./cluster.ts";
 import { concurrency } from "./concurrency.ts";
 import { credentials } from "./credentials.ts";
+import { defaultEndpoints } from "./default-endpoints.ts";
 import { features } from "./features.ts";
 import { input } from "./input.ts";
 import { inspection } from "./inspection.ts";
@@ -22,6 +23,7 @@ import { shutdown } from "./shutdown.ts";
 
 export const scenarios: readonly Scenario[] = [
   ...outages,
+  ...defaultEndpoints,
   ...proxies,
   ...cluster,
   ...budgets,

@@ -14,11 +14,11 @@ import time
 from typing import Callable, NamedTuple
 
 from ._addresses import Address, State, Try
-from ._backoff import REDIRECTS_MAX, backoff_seconds, may_fail_fast
+from ._backoff import ABSENT_TIMEOUT_SECONDS, REDIRECTS_MAX, backoff_seconds
 from ._classify import Reply, Unusable, Verdict
 from ._concurrency import Job, run_in_thread, wait_in_slices
 from ._discovery import Discovery
-from ._endpoints import are_default_endpoints, are_dev_endpoints, explain_failure, lacks_tls, origin_of
+from ._endpoints import are_dev_endpoints, explain_failure, lacks_tls, origin_of
 from ._errors import HoldfastError, Unavailable
 from ._failover import FailoverWatch
 from ._http import Request
@@ -39,7 +39,7 @@ class Routing(NamedTuple):
     transport: Transport
     discovery: Discovery
     watch: FailoverWatch
-    has_timeout: bool  # The application set one, perhaps because the nodes start together with it.
+    fails_fast: bool  # The client has the default endpoints and the default timeout.
 
 
 class Call:
@@ -268,9 +268,10 @@ class Call:
             list(dict.fromkeys([*endpoints.given, *endpoints.members])),
             not endpoints.has_responded,
         )
-        is_default = are_default_endpoints(endpoints.given)
-        is_absent = may_fail_fast(not is_default, not is_new, self._routing.has_timeout, self._has_listener)
-        if (is_late and not self._has_listener) or (is_absent and time.monotonic() - self._begun > 2):
+        is_absent = is_new and self._routing.fails_fast
+        if not self._has_listener and (
+            is_late or (is_absent and time.monotonic() - self._begun > ABSENT_TIMEOUT_SECONDS)
+        ):
             text = f"no node is responding ({reason}); tried: {', '.join(known)}"
             if are_dev_endpoints(known):
                 text += ". Start a cluster with `holdfast dev`, or list its nodes in HOLDFAST_ENDPOINTS"

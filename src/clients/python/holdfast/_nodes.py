@@ -16,7 +16,7 @@ from ._classify import Reply
 from ._concurrency import submitted_at
 from ._credentials import Credentials
 from ._discovery import DISCOVERY, Discovery
-from ._endpoints import Endpoints, list_endpoints, origin_of
+from ._endpoints import Endpoints, are_default_endpoints, list_endpoints, origin_of
 from ._errors import HoldfastError, Json, Unavailable
 from ._failover import FailoverWatch
 from ._fork import PerProcess
@@ -42,13 +42,14 @@ class Nodes:
         self._timeout = DEFAULT_TIMEOUT_SECONDS if timeout is None else timeout
         self._outage: tuple[float, str] | None = None  # The last timeout, unless a node has responded since.
         self._served_at = -math.inf  # A timeout is no sign of an outage if others were served meanwhile.
+        fails_fast = timeout is None and are_default_endpoints(known.given)
         credentials = Credentials(token, ca, token_file, self._timeout)
         credentials.load()
 
         def create_routing() -> Routing:
             transport = Transport(credentials.renewed(), known, self.identity)
             discovery = Discovery(transport, self._timeout)
-            return Routing(transport, discovery, FailoverWatch(transport, discovery), timeout is not None)
+            return Routing(transport, discovery, FailoverWatch(transport, discovery), fails_fast)
 
         routing = self._routing = PerProcess(create_routing)
         self.identity: Identity = Identity(

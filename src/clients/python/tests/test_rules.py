@@ -15,7 +15,6 @@ from holdfast._backoff import (
     DEFAULT_TIMEOUT_SECONDS,
     REDIRECTS_MAX,
     backoff_seconds,
-    may_fail_fast,
 )
 from holdfast._call_queue import CallQueue, QueuedCall
 from holdfast._claims import Claim
@@ -286,12 +285,6 @@ def run_majority(given):
 def run_mixed(given):
     ids = {str(index): reported for index, reported in enumerate(given["clusterIds"]) if reported}
     return {"isMixed": describe_mismatch(ids) is not None}
-
-
-@rule("outages/fail-fast")
-def run_fail_fast(given):
-    flags = [given.get(key, False) for key in ("hasEndpoints", "hasResponded", "hasTimeout", "hasListener")]
-    return {"mayFailFast": may_fail_fast(*flags)}
 
 
 @rule("outcomes/work")

@@ -11,7 +11,6 @@ import { Address } from "./address-table.ts";
 import type { Addresses, Try } from "./addresses.ts";
 import { backoffMs } from "./backoff.ts";
 import type { Discovery } from "./discovery.ts";
-import { mayFailFast } from "./fail-fast.ts";
 import type { FailoverWatch } from "./failover-watch.ts";
 import { OpenTries } from "./open-tries.ts";
 import { RequestFailures } from "./request-failures.ts";
@@ -234,13 +233,11 @@ export class SendLoop {
 
   #isNothingListening(): boolean {
     const { addresses, options } = this.#routing;
-    const { refusedRounds, usesFullTimeout: hasTimeout = false } = options;
-    const { isAnyReached: hasListener, count } = this.#failures;
-    // An explicit `refusedRounds` also applies to a cluster that is restarting, and to any endpoints.
-    const hasResponded = addresses.respondedAtMs !== undefined && refusedRounds === undefined;
-    const hasEndpoints = !areDefaultEndpoints(addresses.given) && refusedRounds === undefined;
-    const countMax = (refusedRounds ?? defaultRefusedRounds) * addresses.usable.length;
-    return count >= countMax && mayFailFast({ hasEndpoints, hasResponded, hasTimeout, hasListener });
+    const { isAnyReached, count } = this.#failures;
+    if (isAnyReached || options.usesFullTimeout === true) return false;
+    const mayBeAbsent = addresses.respondedAtMs === undefined && areDefaultEndpoints(addresses.given);
+    const rounds = options.refusedRounds ?? (mayBeAbsent ? defaultRefusedRounds : Infinity);
+    return count >= rounds * addresses.usable.length;
   }
 }
 

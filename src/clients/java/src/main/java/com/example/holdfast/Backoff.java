@@ -14,11 +14,6 @@ final class Backoff {
     return failure.hasCode("overloaded") || failingForMs >= 1_000 ? failure.body.number("retryAfterMs") : 0;
   }
 
-  /** Returns true if refused connections may end a request before its timeout. See outages.json. */
-  static boolean mayFailFast(boolean hasEndpoints, boolean hasResponded, boolean hasTimeout, boolean hasListener) {
-    return !hasEndpoints && !hasResponded && !hasTimeout && !hasListener;
-  }
-
   /** An election is usually over within five seconds. */
   static long ceilingMs(long elapsedMs) {
     return elapsedMs < 5_000 ? 200 : 1_000;

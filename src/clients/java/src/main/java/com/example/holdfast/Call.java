@@ -14,6 +14,8 @@ import java.util.function.Consumer;
 class Call {
   static final long RETRY_MS = 200;
   static final int REDIRECTS_MAX = 5;
+  /** Replaces the default timeout at the default endpoints, until something has listened there. */
+  private static final long ABSENT_TIMEOUT_MS = 2_000;
 
   final Request request;
   final Scope scope;
@@ -271,16 +273,13 @@ class Call {
   }
 
   /**
-   * Detects a misconfiguration before any node has responded: all endpoints fail permanently, or nothing has listened
-   * at the default ones for two seconds and the application has set no timeout. If the only nodes that listen lack
-   * TLS, the others are not awaited.
+   * Detects a misconfiguration before any node has responded: all endpoints fail permanently, or no local cluster
+   * runs. If the only nodes that listen lack TLS, the others are not awaited.
    */
   private boolean isFutile() {
-    boolean hasEndpoints = !Nodes.areDefaultEndpoints(nodes.given);
-    boolean isAbsent = Backoff.mayFailFast(hasEndpoints, nodes.hasResponded(), cluster.hasOwnTimeout, hasListener)
-        && Clock.now() - begun > 2_000;
-    return isAbsent || !nodes.hasResponded() && nodes.given.stream()
-        .allMatch(url -> permanentlyFailed.contains(url) || down.contains(url) && Transport.isPlaintext(failure));
+    boolean isAbsent = cluster.failsFast && !hasListener && Clock.now() - begun > ABSENT_TIMEOUT_MS;
+    return !nodes.hasResponded() && (isAbsent || nodes.given.stream()
+        .allMatch(url -> permanentlyFailed.contains(url) || down.contains(url) && Transport.isPlaintext(failure)));
   }
 
   private void handleTimeout() {

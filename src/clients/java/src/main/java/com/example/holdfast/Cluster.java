@@ -15,8 +15,8 @@ final class Cluster {
   final ClusterIdCheck idCheck;
   final Activity activity = new Activity();
   final long timeoutMs;
-  /** The application set the timeout, perhaps because the nodes start together with it. */
-  final boolean hasOwnTimeout;
+  /** The client has the default endpoints and the default timeout. */
+  final boolean failsFast;
   FailoverWatch failover;
   Dispatcher dispatcher;
   Places places;
@@ -29,8 +29,8 @@ final class Cluster {
   /** A timeout of 0 means the default. */
   Cluster(Threads threads, Nodes nodes, Transport transport, long timeoutMs) {
     this.threads = threads;
-    hasOwnTimeout = timeoutMs > 0;
-    this.timeoutMs = hasOwnTimeout ? timeoutMs : DEFAULT_TIMEOUT_MS;
+    failsFast = timeoutMs == 0 && Nodes.areDefaultEndpoints(nodes.given);
+    this.timeoutMs = timeoutMs > 0 ? timeoutMs : DEFAULT_TIMEOUT_MS;
     this.nodes = nodes;
     this.transport = transport;
     background = new Scope(threads);

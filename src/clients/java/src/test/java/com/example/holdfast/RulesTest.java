@@ -53,7 +53,6 @@ public final class RulesTest {
       rule("clusters/majority", given ->
           Map.of("hasMajority", Survey.hasMajority(strings(given.list("endpoints")), strings(given.list("silent"))))),
       rule("clusters/mixed", RulesTest::mixed),
-      rule("outages/fail-fast", RulesTest::failFast),
       rule("outcomes/work", RulesTest::work),
       rule("outcomes/term", RulesTest::term),
       rule("reports/delivery", RulesTest::delivery),
@@ -226,12 +225,6 @@ public final class RulesTest {
     history.recordTimer(0, now - given.number("stalledMs"));
     given.list("tries").forEach(each -> history.recordFailure(each.string("address"), each.string("result")));
     return Map.of("text", history.explain(now));
-  }
-
-  private static Map<String, ?> failFast(Json given) {
-    boolean mayFailFast = Backoff.mayFailFast(given.isTrue("hasEndpoints"), given.isTrue("hasResponded"),
-        given.isTrue("hasTimeout"), given.isTrue("hasListener"));
-    return Map.of("mayFailFast", mayFailFast);
   }
 
   private static Map<String, ?> limits(Json given) {
