@@ -628,3 +628,9 @@ describe("the edit hook with a three-node cluster", () => {
     await three.destroy();
   });
 });
+
+it("the hook reads an event that starts with a byte order mark", async () => {
+  const { code } = await runHook(shop, `\ufeff${JSON.stringify(editOf("ann", shop, "marked.txt"))}`);
+
+  expect([code, await lockOf("marked.txt")]).toEqual([0, expect.stringContaining("marked.txt")]);
+});

@@ -104,8 +104,9 @@ function withinLimit<T>(work: Promise<T>): Promise<T> {
 async function readEvent(): Promise<HookEvent | undefined> {
   if (process.stdin.isTTY) return undefined;
   let text = "";
-  for await (const part of process.stdin.setEncoding("utf8")) {
-    text += part;
+  const decoder = new TextDecoder();
+  for await (const part of process.stdin) {
+    text += decoder.decode(part as Buffer, { stream: true });
     // Try to parse only when the input ends with a closing brace. An event that contains a large file arrives
     // in many chunks.
     const event = /\}\s*$/.test(text.slice(-10)) ? parseHookEvent(text) : undefined;

@@ -37,7 +37,7 @@ const locking = /(?:^|[_:])(?:take|wait_for|release)_lock$/;
 
 /** Returns undefined if the string is not a hook event. */
 export function parseHookEvent(text: string): HookEvent | undefined {
-  const event = parseObject(text.replace(/^\uFEFF/, ""));
+  const event = parseObject(text);
   if (event === undefined) return undefined;
   const first = (...names: readonly string[]): string =>
     String(names.map((name) => event[name]).find((value) => typeof value === "string" && value !== "") ?? "");

@@ -4,6 +4,7 @@
  */
 import { createPrivateKey, type KeyObject, X509Certificate } from "node:crypto";
 import { readFileSync, statSync } from "node:fs";
+import { decodeUtf8 } from "../../base/utf8.ts";
 
 /** Thrown if the certificate directory is unusable. `message` names the file, the problem and the fix. */
 export class CertificateError extends Error {
@@ -60,13 +61,6 @@ export function readPrivateKey(file: string): KeyObject {
 }
 
 function wrongContent(file: string, text: string, problem: string): CertificateError {
-  // DER starts with the tag of a SEQUENCE, which is "0" in ASCII.
-  if (text.startsWith("0") && text.includes("\ufffd"))
-    return new CertificateError(
-      file,
-      `${problem}: it is binary, probably DER or PKCS#12`,
-      "Convert it to PEM with `openssl x509`, `openssl pkey` or `openssl pkcs12`",
-    );
   if (text.startsWith("LS0tLS1CRUdJTi"))
     return new CertificateError(file, `${problem}: it is base64-encoded PEM`, "Decode it with `base64 -d`");
   const label = /-----BEGIN ([A-Z0-9 ]{1,40})-----/.exec(text)?.[1];
@@ -82,14 +76,24 @@ function wrongContent(file: string, text: string, problem: string): CertificateE
   return new CertificateError(file, `${problem}: ${isDamagedKey ? "it is damaged" : `found ${label}`}`);
 }
 
-/** Decodes UTF-8 or UTF-16, and drops a byte order mark, carriage returns, indentation and empty lines. */
+/** Drops indentation and empty lines. Throws CertificateError. */
 export function readTextFile(file: string): string {
   const bytes = readBytes(file);
-  const mark = bytes.toString("hex", 0, 2);
-  const encoding = mark === "fffe" ? "utf-16le" : mark === "feff" ? "utf-16be" : "utf-8";
-  const lines = new TextDecoder(encoding).decode(bytes).split(/[\r\n]/);
-  return lines.flatMap((line) => line.trim() || []).join("\n");
+  const text = decodeUtf8(bytes);
+  if (text !== undefined)
+    return text
+      .split(/[\r\n]/)
+      .flatMap((line) => line.trim() || [])
+      .join("\n");
+  if (bytes[0] !== derSequenceTag) throw new CertificateError(file, "is not valid UTF-8", "Save it as UTF-8");
+  throw new CertificateError(
+    file,
+    "is binary, probably DER or PKCS#12",
+    "Convert it to PEM with `openssl x509`, `openssl pkey` or `openssl pkcs12`",
+  );
 }
+
+const derSequenceTag = 0x30;
 
 function readBytes(file: string): Buffer {
   try {

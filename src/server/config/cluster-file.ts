@@ -6,6 +6,7 @@
 import { readFileSync } from "node:fs";
 import { dirname, resolve } from "node:path";
 import type { HostPort } from "../../base/host-port.ts";
+import { decodeUtf8 } from "../../base/utf8.ts";
 import { closest } from "./closest.ts";
 import { type IssuerSource, readIssuers } from "./issuers.ts";
 import { ConfigError, type ConfigProblem, type Origin } from "./problems.ts";
@@ -75,37 +76,34 @@ export function parseClusterFile(sources: ConfigSources): LoadedConfig {
 }
 
 function readText(path: string): string {
+  const text = decodeUtf8(readBytes(path));
+  if (text === undefined) throw fileError(path, "is not valid UTF-8", "save it as UTF-8");
+  // YAML does not treat no-break spaces, which are often pasted from web pages, as spaces.
+  return text.replace(/\r(?!\n)/g, "\n").replaceAll("\u00a0", " ");
+}
+
+function readBytes(path: string): Buffer {
   try {
     const bytes = readFileSync(path);
     if (bytes.length > fileBytesMax)
       throw new Error(`file size of ${bytes.length} bytes exceeds the limit of ${fileBytesMax}`);
-    return decodeConfigFile(bytes);
+    return bytes;
   } catch (error) {
     const { code, message } = error as NodeJS.ErrnoException;
     const reason = readErrorMessages.get(code ?? "") ?? message;
-    const origin: Origin = { kind: "file", file: path, line: undefined, column: undefined };
     const fix = "specify a cluster file; see cluster.example.yaml for a template";
-    throw new ConfigError([{ origin, path: "", what: `cannot be read (${reason})`, right: fix }]);
+    throw fileError(path, `cannot be read (${reason})`, fix);
   }
 }
 
 const readErrorMessages: ReadonlyMap<string, string> = new Map([
   ["ENOENT", "no such file"],
   ["EISDIR", "it is a directory"],
-  ["ERR_ENCODING_INVALID_ENCODED_DATA", "it is not valid UTF-8"],
 ]);
 
-/**
- * Decodes a UTF-8 or UTF-16 file, and throws if the encoding is invalid. Normalizes CR line endings and
- * no-break spaces. No-break spaces are often pasted from web pages, and YAML does not treat them as spaces.
- */
-export function decodeConfigFile(bytes: Uint8Array): string {
-  const [first, second] = bytes;
-  const isLittle = first === 0xff && second === 0xfe;
-  const isBig = first === 0xfe && second === 0xff;
-  const encoding = isLittle ? "utf-16le" : isBig ? "utf-16be" : "utf-8";
-  const text = new TextDecoder(encoding, { fatal: true }).decode(bytes);
-  return text.replace(/\r(?!\n)/g, "\n").replaceAll("\u00a0", " ");
+function fileError(file: string, what: string, right: string): ConfigError {
+  const origin: Origin = { kind: "file", file, line: undefined, column: undefined };
+  return new ConfigError([{ origin, path: "", what, right }]);
 }
 
 /**

@@ -80,10 +80,10 @@ describe("an edit hook event", () => {
     expect(parseHookEvent(text)).toEqual(edit(...paths));
   });
 
-  it("may have CRLF line endings and a byte order mark", () => {
+  it("may have CRLF line endings", () => {
     const text = JSON.stringify(JSON.parse(toolEvent("Write", { file_path: "a" })), undefined, 2);
 
-    expect(parseHookEvent(`\uFEFF${text.replaceAll("\n", "\r\n")}\r\n`)).toEqual(edit("a"));
+    expect(parseHookEvent(`${text.replaceAll("\n", "\r\n")}\r\n`)).toEqual(edit("a"));
   });
 });
 

@@ -2,7 +2,7 @@ import { readFileSync } from "node:fs";
 import { describe, expect, test } from "vitest";
 import { defaultSettings, settingNames } from "../../../src/core/locks/settings.ts";
 import { hostNamesOf, isHostOrAlias } from "../../../src/server/config/address.ts";
-import { decodeConfigFile, parseClusterFile } from "../../../src/server/config/cluster-file.ts";
+import { parseClusterFile } from "../../../src/server/config/cluster-file.ts";
 import { ConfigError, formatProblem } from "../../../src/server/config/problems.ts";
 import { environmentName, fields, fileSettingNames } from "../../../src/server/config/schema.ts";
 import { defaultNode, defaultTiming } from "../../../src/server/config/types.ts";
@@ -135,17 +135,6 @@ describe("a valid cluster file", () => {
 
     expect(config.timing.tickMs).toBe(50);
     expect(config.security.open).toBe(true);
-  });
-
-  test.each<[string, (text: string) => Uint8Array]>([
-    ["UTF-16LE encoding", (text) => Buffer.from(`\ufeff${text}`, "utf16le")],
-    ["UTF-16BE encoding", (text) => Buffer.from(`\ufeff${text}`, "utf16le").swap16()],
-    ["a UTF-8 byte order mark", (text) => Buffer.from(`\ufeff${text}`)],
-    ["CR line endings", (text) => Buffer.from(text.replaceAll("\n", "\r"))],
-    ["CRLF line endings", (text) => Buffer.from(text.replaceAll("\n", "\r\n"))],
-    ["non-breaking spaces", (text) => Buffer.from(text.replaceAll(" ", "\u00a0"))],
-  ])("may be saved with %s", (_, bytesOf) => {
-    expect(parse(decodeConfigFile(bytesOf(base))).config).toEqual(parse(base).config);
   });
 
   test("may use optional YAML syntax", () => {
