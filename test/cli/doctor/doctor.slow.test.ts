@@ -940,7 +940,7 @@ describe("log dump", () => {
       { kind: "write-note", text: "done", ...ref },
       { kind: "reserve-note", text: "due", ...ref },
       { kind: "remove-notes", notes: [{ name: "old" }] },
-      { kind: "change-keys", keys: [{ name: "k", fate: "changed" }] },
+      { kind: "change-keys", keys: [{ name: "k", effect: "changed" }] },
       { kind: "open-session", ...ref },
       { items: [{ ...ref, seen: 3 }] },
       { kind: "close-session", ...ref },

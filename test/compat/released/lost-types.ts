@@ -68,7 +68,10 @@ type LostKeys<Old, New, W extends Direction, At extends string> =
         ? Lost<Value<Old, K>, Value<New, K>, W, `${At}.${Name<K>}`>
         : `${At}.${Name<K>}`;
     }[Keys<Old>]
-  | (W extends "taken" ? `${At}.${Name<Exclude<RequiredKeys<New>, Keys<Old>>>} is now required` : never);
+  // A new member of a union may require keys, as long as the old values still fit another member.
+  | ([W, IsWithin<Old, New>] extends ["taken", false]
+      ? `${At}.${Name<Exclude<RequiredKeys<New>, Keys<Old>>>} is now required`
+      : never);
 
 /** The keys of all members of a union. */
 type Keys<T> = T extends unknown ? Exclude<keyof T, "prototype"> : never;

@@ -22,13 +22,6 @@ export interface PermitsResource {
 /** One resource of an atomic multi-lock acquisition. A string is a lock name. */
 export type Resource = string | LockResource | PermitsResource;
 
-/** Alias for `Resource`, kept because it was the type's name before 0.3.0. */
-export type Thing = Resource;
-/** Alias for `LockResource`, kept because it was the type's name before 0.3.0. */
-export type LockThing = LockResource;
-/** Alias for `PermitsResource`, kept because it was the type's name before 0.3.0. */
-export type PermitsThing = PermitsResource;
-
 /** The fields of an acquire request that specify the resources. */
 export type RequestedResources =
   | { readonly lock: string; readonly mode: "exclusive" | "shared" }
