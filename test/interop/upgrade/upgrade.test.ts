@@ -17,7 +17,6 @@ import { lastRelease as release } from "../../compat/released/breaks.ts";
 import { type Cluster, type ClusterNode } from "../../support/cluster.ts";
 import { program as currentProgram } from "../../support/root.ts";
 import { testSeed as seed } from "../../support/seed.ts";
-import { notesVersion } from "../../support/versions.ts";
 import { Api } from "./api.ts";
 import { createLongLivedClaims, type LongLivedClaims } from "./long-lived-claims.ts";
 import {
