@@ -4,6 +4,7 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.security.KeyStore;
 import java.util.ArrayList;
+import java.util.Base64;
 import java.util.List;
 import javax.net.ssl.KeyManagerFactory;
 import javax.net.ssl.SSLContext;
@@ -23,6 +24,8 @@ final class SelfSigned {
     KeyManagerFactory keys = KeyManagerFactory.getInstance(KeyManagerFactory.getDefaultAlgorithm());
     keys.init(store, "secret".toCharArray());
     server.init(keys.getKeyManagers(), null, null);
-    ca = Files.write(folder.resolve("ca.crt"), store.getCertificate("n").getEncoded());
+    String body = Base64.getMimeEncoder().encodeToString(store.getCertificate("n").getEncoded());
+    String pem = "-----BEGIN CERTIFICATE-----\n" + body + "\n-----END CERTIFICATE-----\n";
+    ca = Files.writeString(folder.resolve("ca.crt"), pem);
   }
 }
