@@ -53,9 +53,8 @@ type acquisition struct {
 	*claimSpec
 	client     *Client
 	wait       time.Duration
-	isDetached bool      // The call does not use the owner in its context.
-	blocked    *Error    // Set once the call has waited.
-	queuedAt   time.Time // When it first entered the call queue.
+	isDetached bool   // The call does not use the owner in its context.
+	blocked    *Error // Set once the call has waited.
 }
 
 func (c *Client) acquire(ctx context.Context, resources []Resource, wait time.Duration, options []LockOption) (*Lock, error) {
@@ -128,11 +127,7 @@ func (a *acquisition) takePlace(ctx context.Context) (*place, error) {
 	if slices.ContainsFunc(held, func(l *Lock) bool { return l.term == nil && l.ctx.Err() == nil }) {
 		return nil, nil
 	}
-	isRetry := !a.queuedAt.IsZero()
-	if !isRetry {
-		a.queuedAt = time.Now()
-	}
-	return a.client.nodes.takePlace(ctx, a.queuedAt, isRetry)
+	return a.client.nodes.takePlace(ctx, a.wait == 0)
 }
 
 // failure returns the error for the caller. It names the holder if the caller gave up while waiting.

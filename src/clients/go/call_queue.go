@@ -5,121 +5,68 @@ package holdfast
 
 import (
 	"container/list"
-	"math"
 	"time"
 )
 
 const (
-	placesMin, placesInitial, placesMax = 16, 128, 512
-	// responsesPerPlace is the number of responses that add a place, whereas one sign of overload removes one.
-	responsesPerPlace = 8
+	placesMax = 256
 	// giveUpValidity is how long a caller that gave up suggests that others will too.
 	giveUpValidity = time.Second
+	// oldestEvery gives one in this many places to the oldest call while the newest go first, so that it cannot starve.
+	oldestEvery = 8
+	// responsesAveraged is the inverse of one response time's weight in the moving average.
+	responsesAveraged = 8
 )
 
 // queuedCall is an acquire that waits for a place, or has one.
 type queuedCall struct {
-	since    time.Time
-	deadline time.Time // Zero if it is unknown.
-	in       *list.List
-	element  *list.Element
+	deadline time.Time     // Zero if it is unknown, and for a try-lock.
+	isLate   bool          // Set with its place if it would miss its deadline. It must then free the place, and fail unsent.
+	element  *list.Element // Nil unless it waits.
 	placed   chan struct{} // Closed once it has a place.
 }
 
 type callQueue struct {
-	retries list.List // Calls that have had a place before.
-	waiting list.List
-	late    list.List // Passed over, because they would probably miss their deadlines.
-	taken   int
-	added   float64 // The number of places above placesInitial, or below if it is negative.
-
-	gaveUpAt    time.Time
-	canceledAge time.Duration // Of the last call that was canceled before its deadline, at canceledAt.
-	canceledAt  time.Time
+	waiting  list.List
+	taken    int
+	turns    int
+	gaveUpAt time.Time
+	response time.Duration
 }
 
-func (q *callQueue) places() int { return placesInitial + int(math.Floor(q.added)) }
+func (q *callQueue) add(c *queuedCall) { c.element = q.waiting.PushBack(c) }
 
-// add puts a call that has had a place before ahead of those that have not.
-func (q *callQueue) add(c *queuedCall, isRetry bool) {
-	if isRetry {
-		c.enlist(&q.retries)
-	} else {
-		c.enlist(&q.waiting)
-	}
-}
-
-// next gives a free place to the oldest call that is not late, or else to the oldest. It returns nil if there is no place or no call.
+// next gives a free place to the oldest call or, while callers give up, to the newest. It returns nil if there is no place or no call.
 func (q *callQueue) next(now time.Time) *queuedCall {
-	if q.taken >= q.places() {
+	if q.taken >= placesMax || q.waiting.Len() == 0 {
 		return nil
 	}
-	c := q.choose(now)
-	if c != nil {
-		c.unlist()
-		q.taken++
+	chosen := q.waiting.Front()
+	if now.Sub(q.gaveUpAt) < giveUpValidity {
+		if q.turns++; q.turns%oldestEvery != 0 {
+			chosen = q.waiting.Back()
+		}
+	}
+	c := q.waiting.Remove(chosen).(*queuedCall)
+	c.element = nil
+	q.taken++
+	if c.isLate = q.waiting.Len() > 0 && !c.deadline.IsZero() && c.deadline.Sub(now) < q.response; c.isLate {
+		q.gaveUpAt = now
 	}
 	return c
 }
 
-func (q *callQueue) choose(now time.Time) *queuedCall {
-	if passedOver := oldest(&q.late); passedOver != nil && !q.isLate(passedOver, now) {
-		return passedOver
-	}
-	for _, calls := range []*list.List{&q.retries, &q.waiting} {
-		for c := oldest(calls); c != nil; c = oldest(calls) {
-			if !q.isLate(c, now) {
-				return c
-			}
-			c.unlist()
-			c.enlist(&q.late)
-		}
-	}
-	return oldest(&q.late)
-}
-
-func oldest(calls *list.List) *queuedCall {
-	if calls.Len() == 0 {
-		return nil
-	}
-	return calls.Front().Value.(*queuedCall)
-}
-
-func (c *queuedCall) enlist(calls *list.List) { c.in, c.element = calls, calls.PushBack(c) }
-
-func (c *queuedCall) unlist() {
-	c.in.Remove(c.element)
-	c.in = nil
-}
-
-// isLate reports whether callers are giving up, and the call has used half of the time to its deadline, or to the age at which they cancel.
-// A call that has clearly outlasted that age is no longer late.
-func (q *callQueue) isLate(c *queuedCall, now time.Time) bool {
-	isNear := func(age time.Duration) bool { return c.since.Add(age).Sub(now).Abs() < age/2 }
-	return now.Sub(q.gaveUpAt) < giveUpValidity && !c.deadline.IsZero() && isNear(c.deadline.Sub(c.since)) ||
-		now.Sub(q.canceledAt) < giveUpValidity && isNear(q.canceledAge)
-}
-
 // recordGiveUp removes a call that is waiting. One that is in flight keeps its place until free.
 func (q *callQueue) recordGiveUp(c *queuedCall, now time.Time) {
-	if q.gaveUpAt = now; c.deadline.IsZero() || now.Before(c.deadline) {
-		q.canceledAge, q.canceledAt = now.Sub(c.since), now
-	}
-	if c.in != nil {
-		c.unlist()
-	} else {
-		q.recordOverload()
+	if q.gaveUpAt = now; c.element != nil {
+		q.waiting.Remove(c.element)
+		c.element = nil
 	}
 }
 
-func (q *callQueue) recordOverload() { q.added = max(q.added-1, placesMin-placesInitial) }
-
-// recordResponse follows an acquire's final response. Beyond the initial places, it counts only if a call waits: unused places would let a
-// later burst flood the leader.
-func (q *callQueue) recordResponse() {
-	if q.added < 0 || q.retries.Len()+q.waiting.Len()+q.late.Len() > 0 {
-		q.added = min(q.added+1.0/responsesPerPlace, placesMax-placesInitial)
-	}
+// recordResponse takes how long an acquire had its place before a node decided or queued it.
+func (q *callQueue) recordResponse(took time.Duration) {
+	q.response += (took - q.response) / responsesAveraged
 }
 
 func (q *callQueue) free() { q.taken-- }

@@ -19,22 +19,25 @@ type places struct {
 type place struct {
 	all     *places
 	call    *queuedCall
+	takenAt time.Time
 	stalled time.Duration // The part of the wait in which no request completed. It counts toward the request's timeout.
 }
 
 var errQueued = errors.New("earlier acquires of this client got no response in time")
 
-// takePlace returns an error if ctx ends first, or if no request has completed for the client's timeout.
-func (n *nodes) takePlace(ctx context.Context, since time.Time, isRetry bool) (*place, error) {
-	all, c, queuedAt := &n.places, &queuedCall{since: since, placed: make(chan struct{})}, time.Now()
-	c.deadline, _ = ctx.Deadline()
-	all.change(func(q *callQueue) { q.add(c, isRetry) })
+// takePlace returns an error if ctx ends first or leaves too little time, or if no request has completed for the client's timeout.
+func (n *nodes) takePlace(ctx context.Context, isTryLock bool) (*place, error) {
+	all, c, queuedAt := &n.places, &queuedCall{placed: make(chan struct{})}, time.Now()
+	if !isTryLock {
+		c.deadline, _ = ctx.Deadline()
+	}
+	all.change(func(q *callQueue) { q.add(c) })
 	p := &place{all: all, call: c}
 	select {
 	case <-c.placed:
 	case <-ctx.Done():
 		all.change(func(q *callQueue) {
-			hasPlace := c.in == nil
+			hasPlace := c.element == nil
 			if q.recordGiveUp(c, time.Now()); hasPlace {
 				q.free()
 			}
@@ -44,10 +47,11 @@ func (n *nodes) takePlace(ctx context.Context, since time.Time, isRetry bool) (*
 		}
 		return nil, fmt.Errorf("%w: %w (%w)", ErrUnavailable, errQueued, context.Cause(ctx))
 	}
+	p.takenAt = time.Now()
 	n.mutex.Lock()
 	p.stalled = min(time.Since(queuedAt), time.Since(n.servedAt))
 	n.mutex.Unlock()
-	if p.stalled < n.timeout {
+	if p.stalled < n.timeout && !c.isLate {
 		return p, nil
 	}
 	p.free(false)
@@ -65,12 +69,6 @@ func (all *places) change(apply func(*callQueue)) {
 	now := time.Now()
 	for c := all.queue.next(now); c != nil; c = all.queue.next(now) {
 		close(c.placed)
-	}
-}
-
-func (p *place) recordOverload() {
-	if p != nil {
-		p.all.change((*callQueue).recordOverload)
 	}
 }
 
@@ -92,7 +90,7 @@ func (p *place) end(ctx context.Context, last response) {
 func (p *place) free(isServed bool) {
 	p.all.change(func(q *callQueue) {
 		if q.free(); isServed {
-			q.recordResponse()
+			q.recordResponse(time.Since(p.takenAt))
 		}
 	})
 }

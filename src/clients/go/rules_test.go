@@ -410,40 +410,43 @@ func (g givenWork) outcome(run workRun) (outcome, cause string) {
 }
 
 type queueStep struct {
-	Do, ID           string
-	AtMs, DeadlineMs int64
-	Times            int
-	IsRetry          bool
+	Do, ID                   string
+	AtMs, DeadlineMs, TookMs int64
+	Times                    int
 }
 
 func runQueue(given struct{ Steps []queueStep }) object {
 	var q callQueue
-	calls, ids, chosen := map[string]*queuedCall{}, map[*queuedCall]any{}, []any{}
+	calls, ids, chosen := map[string]*queuedCall{}, map[*queuedCall]string{}, []any{}
 	for _, step := range given.Steps {
 		now := time.UnixMilli(step.AtMs)
 		for i := 0; i < max(1, step.Times); i++ {
 			switch step.Do {
 			case "add":
-				c := &queuedCall{since: now}
+				c := &queuedCall{}
 				if calls[step.ID], ids[c] = c, step.ID; step.DeadlineMs > 0 {
 					c.deadline = time.UnixMilli(step.DeadlineMs)
 				}
-				q.add(c, step.IsRetry)
+				q.add(c)
 			case "next":
-				chosen = append(chosen, ids[q.next(now)])
+				if c := q.next(now); c == nil {
+					chosen = append(chosen, nil)
+				} else if c.isLate {
+					chosen = append(chosen, ids[c]+" is late")
+				} else {
+					chosen = append(chosen, ids[c])
+				}
 			case "fill":
-				q.add(&queuedCall{since: now}, false)
+				q.add(&queuedCall{})
 				q.next(now)
 			case "free":
 				q.free()
 			case "response":
-				q.recordResponse()
-			case "overload":
-				q.recordOverload()
+				q.recordResponse(milliseconds(step.TookMs))
 			case "give-up":
 				q.recordGiveUp(calls[step.ID], now)
 			}
 		}
 	}
-	return object{"chosen": chosen, "places": q.places()}
+	return object{"chosen": chosen}
 }

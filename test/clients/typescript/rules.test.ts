@@ -99,12 +99,12 @@ interface GivenOpening {
 }
 
 interface QueueStep {
-  do: "add" | "next" | "fill" | "free" | "response" | "overload" | "give-up";
+  do: "add" | "next" | "fill" | "free" | "response" | "give-up";
   id: string;
   atMs: number;
   times?: number;
   deadlineMs?: number;
-  isRetry?: boolean;
+  tookMs: number;
 }
 
 interface TableStep {
@@ -180,21 +180,23 @@ const rules: Readonly<Record<string, (given: never) => object>> = {
     const queue = new CallQueue<QueuedCall & { id: string }>();
     const calls = new Map<string, QueuedCall & { id: string }>();
     const chosen: (string | null)[] = [];
-    for (const { id, atMs, deadlineMs, times = 1, ...step } of steps) {
-      const call = calls.get(id) ?? { id, sinceMs: atMs, deadlineMs };
+    for (const { id, atMs, deadlineMs = Infinity, times = 1, ...step } of steps) {
+      const call = calls.get(id) ?? { id, deadlineMs, isLate: false };
       calls.set(id, call);
       const actions = {
-        add: () => queue.add(call, step.isRetry === true),
-        next: () => chosen.push(queue.next(atMs)?.id ?? null),
+        add: () => queue.add(call),
+        next() {
+          const next = queue.next(atMs);
+          chosen.push(next === undefined ? null : `${next.id}${next.isLate ? " is late" : ""}`);
+        },
         fill: () => queue.maybeTake(),
         free: () => queue.free(),
-        response: () => queue.recordResponse(),
-        overload: () => queue.recordOverload(),
+        response: () => queue.recordResponse(step.tookMs),
         "give-up": () => queue.recordGiveUp(call, atMs),
       };
       for (let i = 0; i < times; i++) actions[step.do]();
     }
-    return { chosen, places: queue.places };
+    return { chosen };
   },
 
   "addresses/endpoints": ({

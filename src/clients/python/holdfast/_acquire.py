@@ -38,6 +38,7 @@ _WAIT_SECONDS_MAX = 86_400.0  # The API's limit for one claim. A cluster's setti
 _BUSY_SECONDS = 0.5
 _ELAPSED_SECONDS = 0.1
 _GIVE_UP_SECONDS = 2.0
+_FIRST_RESPONSE_SECONDS = 2.0  # A wait limit is also a deadline, but leaves this long to reach a node.
 _GRACE_SECONDS = 0.1  # For the cluster's own response to the end of the wait.
 # The claim of a nested `holdfast run`, which covers only the processes inside that command.
 _SCOPED_PREFIX = "run_"
@@ -82,14 +83,15 @@ class Acquisition:
         self._runtime, self._target, self._is_own = runtime, target, is_own
         self._started = time.monotonic()
         wait_end, end = (math.inf if each is None else self._started + each for each in limits)
+        is_try_lock = wait_end == self._started
+        if not is_try_lock:
+            end = min(end, max(wait_end, self._started + _FIRST_RESPONSE_SECONDS))
         # The cluster normally ends the wait by the call's deadline, and names the blocking claims.
         self._deadline, self.gives_up_at = min(wait_end, end), end + _GRACE_SECONDS
         self._wait_max = _WAIT_SECONDS_MAX
         self._latest_since: int | None = None
         self._current: tuple[Session, Claim] | None = None  # The claim that may be queued or held.
-        self._place = (
-            None if places is None else Place(places, self._started, min(wait_end + runtime.timeout, end))
-        )
+        self._place = None if places is None else Place(places, end, is_try_lock)
         self._submission: Submission | None = None  # Of the current claim, unless that was adopted.
         self._is_cancelled = self._is_stepping = False
         self._is_last_claim = False  # Whether the current claim waits until the deadline.
@@ -195,8 +197,9 @@ class Acquisition:
         taken = None if place is None else place.take()
         if place is None or taken is None:
             return
-        yield Pause(taken, None, is_for_place=True)
-        if place.stalled >= self._runtime.timeout:
+        while not taken.is_set():  # A timer of uvloop can end the pause early.
+            yield Pause(taken, None, is_for_place=True)
+        if place.stalled >= self._runtime.timeout or place.is_late:
             self._free_place(False)
             raise Unavailable("unavailable", "earlier acquires of this client got no response in time")
 

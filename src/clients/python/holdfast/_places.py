@@ -19,7 +19,8 @@ class Places:
     def hand_out(self) -> None:
         """The caller holds the mutex."""
         while (place := self.queue.next(time.monotonic())) is not None:
-            place.stalled = time.monotonic() - max(place.queued_at, self.served_at)
+            place.taken_at = time.monotonic()
+            place.stalled = place.taken_at - max(place.queued_at, self.served_at)
             if place.taken is not None:
                 place.taken.set()
 
@@ -27,19 +28,19 @@ class Places:
 class Place(QueuedCall):
     """One call's place. Each of its claims takes it again."""
 
-    def __init__(self, places: Places, since: float, deadline: float) -> None:
-        super().__init__(since, deadline)
-        self.queued_at = math.inf
+    def __init__(self, places: Places, deadline: float, is_try_lock: bool) -> None:
+        super().__init__(math.inf if is_try_lock else deadline)
+        self.queued_at = self.taken_at = math.inf
         self.stalled = 0.0  # The part of the last wait in which no acquire got a response.
         self.taken: AwaitableEvent | None = None  # Only a call that has to wait needs one.
-        self._places = places
+        self._places, self._is_try_lock = places, is_try_lock
 
     def take(self) -> AwaitableEvent | None:
         """Returns None if a place was free, and otherwise an event to wait for."""
         places = self._places
         with places.mutex:
-            is_retry, self.queued_at, self.taken = self.queued_at < math.inf, time.monotonic(), None
-            places.queue.add(self, is_retry)
+            self.queued_at, self.taken = time.monotonic(), None
+            places.queue.add(self)
             places.hand_out()
             if self not in places.queue.taken:
                 self.taken = AwaitableEvent()
@@ -47,12 +48,8 @@ class Place(QueuedCall):
 
     @property
     def progressed_at(self) -> float:
-        """When an acquire last got a response, or never if the call has a time limit of its own."""
-        return self._places.served_at if self.deadline == math.inf else -math.inf
-
-    def record_overload(self) -> None:
-        with self._places.mutex:
-            self._places.queue.record_overload()
+        """When an acquire last got a response, or never for a try-lock, whose timeout is not extended."""
+        return -math.inf if self._is_try_lock else self._places.served_at
 
     def record_give_up(self) -> None:
         """Leaves the queue. A place that is taken stays so until `free`."""
@@ -64,7 +61,7 @@ class Place(QueuedCall):
         with places.mutex:
             if is_served:
                 places.served_at = time.monotonic()
-                places.queue.record_response()
+                places.queue.record_response(places.served_at - self.taken_at)
             places.queue.free(self)
             places.hand_out()
 
@@ -86,5 +83,3 @@ class Submission:
 
     def record_overloaded(self, attempt: object) -> None:
         self.in_doubt.discard(attempt)
-        if self.place is not None:
-            self.place.record_overload()

@@ -101,28 +101,27 @@ def run_limits(_):
 
 @rule("call-queue/queue")
 def run_queue(given):
-    queue, calls, filled, chosen = CallQueue(512), {}, [], []
+    queue, calls, filled, chosen = CallQueue(), {}, [], []
     for step in given["steps"]:
         action, now = step["do"], step.get("atMs", 0) / 1000
         for _ in range(step.get("times", 1)):
             if action == "add":
-                calls[step["id"]] = QueuedCall(now, step.get("deadlineMs", math.inf) / 1000)
-                queue.add(calls[step["id"]], step.get("isRetry", False))
+                calls[step["id"]] = QueuedCall(step.get("deadlineMs", math.inf) / 1000)
+                queue.add(calls[step["id"]])
             elif action == "next":
                 call = queue.next(now)
-                chosen.append(next((name for name, each in calls.items() if each is call), None))
+                name = next((name for name, each in calls.items() if each is call), None)
+                chosen.append(f"{name} is late" if call is not None and call.is_late else name)
             elif action == "fill":
-                queue.add(QueuedCall(now), False)
+                queue.add(QueuedCall())
                 filled.append(queue.next(now))
             elif action == "free":
                 queue.free(filled.pop())
             elif action == "response":
-                queue.record_response()
-            elif action == "overload":
-                queue.record_overload()
+                queue.record_response(step["tookMs"] / 1000)
             else:
                 queue.record_give_up(calls[step["id"]], now)
-    return {"chosen": chosen, "places": queue.places}
+    return {"chosen": chosen}
 
 
 @rule("names/encode")

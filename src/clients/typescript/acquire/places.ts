@@ -24,28 +24,27 @@ export class Places {
     this.#shared = { queue: new CallQueue(), clock, timeoutMs, servedAtMs: Number.NEGATIVE_INFINITY };
   }
 
-  /** Without a deadline, a call with a limited wait may stay in the queue for that long, plus the client's timeout. */
-  create(sinceMs: number, { waitMs = Infinity, deadlineMs = Infinity }: TimeLimits): Place {
-    const endMs = sinceMs + Math.min(waitMs + this.#shared.timeoutMs, deadlineMs);
-    return new Place(this.#shared, sinceMs, Number.isFinite(endMs) ? endMs : undefined);
+  create(sinceMs: number, { waitMs, deadlineMs = Infinity }: TimeLimits): Place {
+    return new Place(this.#shared, sinceMs + deadlineMs, waitMs === 0);
   }
 }
 
 /** One call's place. Each of its claims takes it again. */
 export class Place implements QueuedCall {
-  readonly sinceMs: number;
-  readonly deadlineMs: number | undefined;
+  readonly deadlineMs: number;
+  isLate = false;
   /** The part of the last wait in which no acquire got a response. It counts toward the request's timeout. */
   stalledMs = 0;
   readonly #shared: Shared;
-  #isTaken = false;
-  #isRetry = false;
+  readonly #isTryLock: boolean;
+  /** Undefined while it has no place. */
+  #takenAtMs: number | undefined;
   #onTaken: (() => void) | undefined;
 
-  constructor(shared: Shared, sinceMs: number, deadlineMs: number | undefined) {
+  constructor(shared: Shared, deadlineMs: number, isTryLock: boolean) {
     this.#shared = shared;
-    this.sinceMs = sinceMs;
-    this.deadlineMs = deadlineMs;
+    this.#isTryLock = isTryLock;
+    this.deadlineMs = isTryLock ? Infinity : deadlineMs;
   }
 
   /**
@@ -54,55 +53,49 @@ export class Place implements QueuedCall {
    */
   take(): Promise<void> | undefined {
     const { queue, clock } = this.#shared;
-    const [queuedAtMs, isRetry] = [clock.now(), this.#isRetry];
-    this.#isRetry = true;
+    const queuedAtMs = clock.now();
     this.stalledMs = 0;
-    if (queue.maybeTake()) return void (this.#isTaken = true);
-    queue.add(this, isRetry);
+    if (queue.maybeTake()) return void (this.#takenAtMs = queuedAtMs);
+    queue.add(this);
     return new Promise<void>((resolve) => (this.#onTaken = resolve)).then(() => this.#check(queuedAtMs));
   }
 
   #check(queuedAtMs: number): void {
     const { clock, servedAtMs, timeoutMs } = this.#shared;
-    const nowMs = clock.now();
-    this.stalledMs = nowMs - Math.max(queuedAtMs, servedAtMs);
-    if (this.stalledMs < timeoutMs && nowMs < (this.deadlineMs ?? Infinity)) return;
+    this.stalledMs = clock.now() - Math.max(queuedAtMs, servedAtMs);
+    if (this.stalledMs < timeoutMs && !this.isLate) return;
     this.free(false);
     throw new UnavailableError(
       "the cluster is currently unavailable: earlier acquires of this client got no response in time",
     );
   }
 
-  /** The time since an acquire last got a response, or Infinity if the call has a time limit of its own. */
+  /** The time since an acquire last got a response. Infinity for a try-lock, whose timeout is never extended. */
   get idleMs(): number {
     const { clock, servedAtMs } = this.#shared;
-    return this.deadlineMs === undefined ? clock.now() - servedAtMs : Infinity;
-  }
-
-  recordOverload(): void {
-    this.#shared.queue.recordOverload();
+    return this.#isTryLock ? Infinity : clock.now() - servedAtMs;
   }
 
   /** Leaves the queue. A place that is taken stays so until `free`. */
   recordGiveUp(): void {
-    if (this.#onTaken === undefined && !this.#isTaken) return;
+    if (this.#onTaken === undefined && this.#takenAtMs === undefined) return;
     this.#onTaken = undefined;
     this.#shared.queue.recordGiveUp(this, this.#shared.clock.now());
   }
 
   /** Idempotent. */
   free(isServed: boolean): void {
-    if (!this.#isTaken) return;
+    if (this.#takenAtMs === undefined) return;
     const { queue, clock } = this.#shared;
     const nowMs = clock.now();
     if (isServed) {
       this.#shared.servedAtMs = nowMs;
-      queue.recordResponse();
+      queue.recordResponse(nowMs - this.#takenAtMs);
     }
-    this.#isTaken = false;
+    this.#takenAtMs = undefined;
     queue.free();
     for (let next = queue.next(nowMs); next !== undefined; next = queue.next(nowMs)) {
-      next.#isTaken = true;
+      next.#takenAtMs = nowMs;
       next.#onTaken?.();
       next.#onTaken = undefined;
     }

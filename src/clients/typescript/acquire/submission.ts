@@ -36,6 +36,5 @@ export class Submission implements TryObserver {
   /** A long poll can get that response after its claim was applied. */
   recordOverloaded(isLongPoll: boolean): void {
     if (!isLongPoll) this.#inDoubt--;
-    this.#place?.recordOverload();
   }
 }

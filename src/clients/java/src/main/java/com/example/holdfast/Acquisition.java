@@ -145,11 +145,10 @@ final class Acquisition implements Recovery.Participant {
       } else if (scope.isOpen() && isNested) {
         submit(session, null);
       } else if (scope.isOpen()) {
-        boolean isTimed = request.waitMs > 0 && request.waitMs != LockRequest.FOREVER;
-        long waitMs = isTimed ? Math.max(request.waitMs, FIRST_RESPONSE_MS) : LockRequest.FOREVER;
-        long limitMs = Math.min(request.deadlineMs, waitMs);
-        long deadline = limitMs == LockRequest.FOREVER ? CallQueue.NO_DEADLINE : begun + limitMs;
-        client.cluster.places.take(begun, deadline, submission != null, scope, place -> handlePlace(session, place));
+        long limitMs = Math.min(request.deadlineMs, Math.max(request.waitMs, FIRST_RESPONSE_MS));
+        boolean isTimed = request.waitMs > 0 && limitMs != LockRequest.FOREVER;
+        long deadline = isTimed ? begun + limitMs : CallQueue.NO_DEADLINE;
+        client.cluster.places.take(deadline, scope, place -> handlePlace(session, place));
       }
     });
   }
@@ -162,7 +161,7 @@ final class Acquisition implements Recovery.Participant {
   }
 
   private void handlePlace(Session session, Places.Place place) {
-    boolean isStalled = place.stalledMs >= client.cluster.timeoutMs;
+    boolean isStalled = place.isLate || place.stalledMs >= client.cluster.timeoutMs;
     if (client.scope.isOpen() && session.isLive() && !isStalled) {
       submit(session, place);
       return;

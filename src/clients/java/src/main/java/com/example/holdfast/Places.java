@@ -16,14 +16,11 @@ final class Places {
     private final Consumer<Place> then;
     private Scope waiting;
     private boolean isTaken;
+    private long takenAt;
 
-    private Place(long since, long deadline, Consumer<Place> then) {
-      super(since, deadline);
+    private Place(long deadline, Consumer<Place> then) {
+      super(deadline);
       this.then = then;
-    }
-
-    void recordOverload() {
-      queue.recordOverload();
     }
 
     /** The place stays taken until {@link #free}. */
@@ -32,7 +29,7 @@ final class Places {
     }
 
     void recordResponse() {
-      queue.recordResponse();
+      queue.recordResponse(Clock.now() - takenAt);
     }
 
     void free() {
@@ -46,9 +43,9 @@ final class Places {
   }
 
   /** Calls back with a place that must be freed, unless the scope closes first. */
-  void take(long since, long deadline, boolean isRetry, Scope scope, Consumer<Place> then) {
-    Place place = new Place(since, deadline, then);
-    queue.add(place, isRetry);
+  void take(long deadline, Scope scope, Consumer<Place> then) {
+    Place place = new Place(deadline, then);
+    queue.add(place);
     place.waiting = scope.child(() -> {
       if (!place.isTaken) {
         place.recordGiveUp();
@@ -65,7 +62,8 @@ final class Places {
     isHandingOut = true;
     for (Place place = queue.next(Clock.now()); place != null; place = queue.next(Clock.now())) {
       place.isTaken = true;
-      place.stalledMs = Clock.now() - Math.max(place.queuedAt, cluster.dispatcher.servedAt);
+      place.takenAt = Clock.now();
+      place.stalledMs = place.takenAt - Math.max(place.queuedAt, cluster.dispatcher.servedAt);
       place.waiting.close();
       place.then.accept(place);
     }

@@ -49,9 +49,6 @@ final class Submission {
 
   void recordOverloaded() {
     inDoubt--;
-    if (place != null) {
-      place.recordOverload();
-    }
   }
 
   /** Returns false if no try was sent, or if a node has rejected each one as overloaded. */

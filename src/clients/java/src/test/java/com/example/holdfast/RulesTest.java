@@ -122,24 +122,26 @@ public final class RulesTest {
     for (Json step : given.list("steps")) {
       long now = step.number("atMs");
       long deadline = step.has("deadlineMs") ? step.number("deadlineMs") : CallQueue.NO_DEADLINE;
-      CallQueue.Entry call = calls.computeIfAbsent(step.string("id"), id -> new CallQueue.Entry(now, deadline));
+      CallQueue.Entry call = calls.computeIfAbsent(step.string("id"), id -> new CallQueue.Entry(deadline));
       ids.put(call, step.string("id"));
       Map<String, Runnable> actions = Map.of(
-          "add", () -> queue.add(call, step.isTrue("isRetry")),
-          "next", () -> chosen.add(ids.get(queue.next(now))),
+          "add", () -> queue.add(call),
+          "next", () -> {
+            CallQueue.Entry next = queue.next(now);
+            chosen.add(next != null && next.isLate ? ids.get(next) + " is late" : ids.get(next));
+          },
           "fill", () -> {
-            queue.add(new CallQueue.Entry(now, deadline), false);
+            queue.add(new CallQueue.Entry(deadline));
             queue.next(now);
           },
           "free", queue::free,
-          "response", queue::recordResponse,
-          "overload", queue::recordOverload,
+          "response", () -> queue.recordResponse(step.number("tookMs")),
           "give-up", () -> queue.recordGiveUp(call, now));
       for (int i = 0; i < Math.max(1, step.number("times")); i++) {
         actions.get(step.string("do")).run();
       }
     }
-    return Map.of("chosen", chosen, "places", queue.places());
+    return Map.of("chosen", chosen);
   }
 
   private static Map<String, ?> table(Json given) {
