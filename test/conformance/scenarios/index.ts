@@ -17,9 +17,11 @@ import { outages } from "./outages.ts";
 import { outcomes } from "./outcomes.ts";
 import { overload } from "./overload.ts";
 import { proxies } from "./proxies.ts";
+import { randomCalls } from "./random-calls.ts";
 import { resends } from "./resends.ts";
 import { restarts } from "./restarts.ts";
 import { shutdown } from "./shutdown.ts";
+import { timeLimits } from "./time-limits.ts";
 
 export const scenarios: readonly Scenario[] = [
   ...outages,
@@ -37,6 +39,8 @@ export const scenarios: readonly Scenario[] = [
   ...loss,
   ...lostResponses,
   ...concurrency,
+  ...randomCalls,
+  ...timeLimits,
   ...features,
   ...outcomes,
   ...inspection,
