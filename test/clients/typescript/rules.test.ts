@@ -3,6 +3,7 @@ import { readdirSync, readFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import { describe, expect, it } from "vitest";
 import { endpointUrls, localEndpoints } from "../../../src/api/endpoints.ts";
+import { decodeUtf8 } from "../../../src/base/utf8.ts";
 import { CallQueue, type QueuedCall } from "../../../src/clients/typescript/acquire/call-queue.ts";
 import { holdPolicyOf } from "../../../src/clients/typescript/acquire/hold-policy.ts";
 import { hasTermFailed } from "../../../src/clients/typescript/elections.ts";
@@ -52,7 +53,6 @@ import {
   otherClusterCode,
   type TryResult,
 } from "../../../src/clients/typescript/transport/classify.ts";
-import { decodeText } from "../../../src/clients/typescript/transport/credential-files.ts";
 import {
   advanceElapsed,
   beginElapsed,
@@ -321,7 +321,7 @@ const rules: Readonly<Record<string, (given: never) => object>> = {
   },
 
   "files/decode": ({ base64 }: { base64: string }) => ({
-    text: decodeText(Buffer.from(base64, "base64")) ?? null,
+    text: decodeUtf8(Buffer.from(base64, "base64")) ?? null,
   }),
 
   "certificates/extract": ({ text }: { text: string }) => ({ certificates: extractCertificates(text) }),

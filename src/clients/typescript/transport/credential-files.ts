@@ -2,9 +2,9 @@
  * Caches token and CA files. Only a file's first read is synchronous. Later ones must not block a thread that renews
  * a lease, because the file may be on a mount that hangs.
  */
-import { isUtf8 } from "node:buffer";
 import { readFileSync, statSync } from "node:fs";
 import { readFile, stat } from "node:fs/promises";
+import { decodeUtf8 } from "../../../base/utf8.ts";
 import { clearTimeout, setTimeout } from "./timers.ts";
 
 export interface FileContent {
@@ -34,7 +34,7 @@ export function contentOf(file: string, source: string, validate: Validate): str
     const { message } = error as Error;
     throw new Error(`${source} points to ${file}, which cannot be read: ${message}`, { cause: error });
   }
-  const text = decodeText(bytes);
+  const text = decodeUtf8(bytes);
   if (text === undefined)
     throw new Error(`${source} points to ${file}, which is not UTF-8 text: save it as UTF-8`);
   const problem = validate(text);
@@ -64,11 +64,6 @@ export async function reloadFile(file: string, validate: Validate): Promise<void
 async function readIfChanged(file: string, validate: Validate): Promise<void> {
   const { mtimeMs } = await stat(file);
   if (mtimeMs === credentialFiles.get(file)?.mtimeMs) return;
-  const text = decodeText(await readFile(file));
+  const text = decodeUtf8(await readFile(file));
   if (text !== undefined && validate(text) === undefined) credentialFiles.set(file, { mtimeMs, text });
-}
-
-/** Drops a byte order mark. Rejects NUL, because UTF-16 without a mark would otherwise pass as UTF-8. */
-export function decodeText(bytes: Buffer): string | undefined {
-  return isUtf8(bytes) && !bytes.includes(0) ? new TextDecoder().decode(bytes) : undefined;
 }
