@@ -4,7 +4,9 @@
  * the environment. Files are reloaded when they change, because a process may outlive its certificates and
  * tokens.
  */
+
 import { X509Certificate } from "node:crypto";
+import type { SecureContextOptions } from "node:tls";
 import { extractCertificates } from "./certificates.ts";
 import { contentOf, reloadFile } from "./credential-files.ts";
 import type { ClientHttpResponse } from "./http-types.ts";
@@ -138,4 +140,9 @@ function validateToken(text: string): string | undefined {
   return /^[!-~]+$/.test(text.trim())
     ? undefined
     : "does not contain a token: expected a single word starting with hft_, as printed by `holdfast token set`";
+}
+
+/** Returns the TLS options for a result of `caFor`. Each of its certificates is a trust anchor, even an intermediate one. */
+export function trustOptions(ca: string | undefined): SecureContextOptions {
+  return ca ? { ca, allowPartialTrustChain: true } : {};
 }

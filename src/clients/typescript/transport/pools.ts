@@ -4,7 +4,7 @@
  */
 import { Agent, request } from "node:http";
 import type { Socket } from "node:net";
-import { caFor } from "./credentials.ts";
+import { caFor, trustOptions } from "./credentials.ts";
 import type { ClockSample } from "./elapsed.ts";
 import { type Handshakes, handshakesWith } from "./handshakes.ts";
 import { passedMs, readHostClocks } from "./host-clock.ts";
@@ -41,7 +41,10 @@ export async function securedPool(url: string, ca: string | undefined): Promise<
   return pools.get(key) ?? import("node:https").then((https) => pools.get(key) ?? create(https));
 
   function create(https: Pick<typeof import("node:https"), "Agent" | "request">): Pool {
-    const agent = new https.Agent({ ...agentOptions, ...(ca ? { ca } : {}), maxCachedSessions: 0 });
+    const agent = new https.Agent({ ...agentOptions, ...trustOptions(ca), maxCachedSessions: 0 });
+    // Some versions of Node.js pool by this option, so a keepalive's hint would give it a connection of its own.
+    const getName = agent.getName.bind(agent);
+    agent.getName = (options) => getName({ ...options, ALPNProtocols: undefined } as typeof options);
     const pool = { request: https.request, agent, handshakes: handshakesWith(url, ca) };
     agent.on("free", () => idleConnections(pool).length > 0 && pool.handshakes.offerIdle());
     pools.set(key, pool);

@@ -4,7 +4,7 @@ import type { Socket } from "node:net";
 import type { RawData, WebSocket } from "ws";
 import { clusterHeader, frameProtocol, movedCode, passOnHeader, queuedStatus } from "../../../api/frames.ts";
 import { classify, needsToken } from "./classify.ts";
-import { caFor, recordTokenResult, reloadCa, reloadToken, tokenFor } from "./credentials.ts";
+import { caFor, recordTokenResult, reloadCa, reloadToken, tokenFor, trustOptions } from "./credentials.ts";
 import { createDial, type Dial } from "./dialing.ts";
 import { type Handshakes, handshakesWith } from "./handshakes.ts";
 import type { ClientHost } from "./host.ts";
@@ -223,7 +223,7 @@ export class Connection {
     const token = tokenFor(this.#trust.token);
     this.#token = token;
     const webSocket = new Client(url, frameProtocol, {
-      ...(ca === undefined ? undefined : { ca }),
+      ...trustOptions(ca),
       headers: {
         ...(token !== undefined && { "holdfast-token": token }),
         [passOnHeader]: "yes",
