@@ -25,6 +25,7 @@ export async function cert(invocation: Invocation<CertOptions>): Promise<void> {
   const { config, warnings } = loadClusterFile(options.config, {
     environment: process.env,
     flags: options.set ?? new Map(),
+    mayBeExposed: true,
   });
   for (const warning of warnings) output.note("warning", `warning: ${warning}`);
   const folder = resolve(options.to ?? config.security.tls ?? join(dirname(options.config), "tls"));

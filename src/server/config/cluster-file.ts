@@ -33,6 +33,8 @@ export interface ConfigSources {
   readonly environment: Readonly<Record<string, string | undefined>>;
   /** The unparsed values of `--set PATH=VALUE`, by path. */
   readonly flags: ReadonlyMap<string, string>;
+  /** Accepts reachable addresses without security, for the command that creates the files that security needs. */
+  readonly mayBeExposed?: boolean;
 }
 
 export interface LoadedConfig {
@@ -47,10 +49,7 @@ export interface LoadedConfig {
 const fileBytesMax = 1_048_576;
 
 /** Reads and parses the file at `path`. Throws a ConfigError that lists every problem. */
-export function loadClusterFile(
-  path: string,
-  sources: Pick<ConfigSources, "environment" | "flags">,
-): LoadedConfig {
+export function loadClusterFile(path: string, sources: Omit<ConfigSources, "file" | "text">): LoadedConfig {
   return parseClusterFile({ ...sources, file: path, text: readText(path) });
 }
 
@@ -65,7 +64,7 @@ export function parseClusterFile(sources: ConfigSources): LoadedConfig {
   builder.checkFlags();
   if (reader.problems.length > 0) throw toConfigError(reader.problems);
   const config = builder.build(members);
-  const { problems, warnings } = checkRelations(config, builder.origins);
+  const { problems, warnings } = checkRelations(config, builder.origins, sources.mayBeExposed);
   if (problems.length > 0) throw toConfigError(problems);
   return {
     config,

@@ -13,7 +13,7 @@ import { anonymousRole, type ClusterConfig } from "./types.ts";
 export type Origins = ReadonlyMap<string, Origin>;
 
 /** Returns the problems, and warnings about values that are valid but probably unintended. */
-export function checkRelations(config: ClusterConfig, origins: Origins) {
+export function checkRelations(config: ClusterConfig, origins: Origins, mayBeExposed = false) {
   const problems: ConfigProblem[] = [];
   const report: Report = ([path, ...others], what, fix) => {
     const explicit = [path, ...others]
@@ -24,7 +24,7 @@ export function checkRelations(config: ClusterConfig, origins: Origins) {
   checkTiming(config, report);
   checkLimits(config, report);
   checkMembers(config, report);
-  checkExposure(config, report);
+  if (!mayBeExposed) checkExposure(config, report);
   checkIssuers(config, report);
   return { problems, warnings: problems.length > 0 ? [] : warningsOf(config) };
 }

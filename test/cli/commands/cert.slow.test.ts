@@ -25,6 +25,19 @@ it("cert prints the security settings for both a new cluster and an existing clu
   );
 });
 
+it("cert accepts members on other hosts before the cluster file has its security settings", async () => {
+  const file = join(directory.path, "cluster.yaml");
+  writeFileSync(
+    file,
+    "clusterName: shop\nmembers:\n  - { id: n1, http: 192.0.2.1:7400, peer: 192.0.2.1:7410 }\n",
+  );
+
+  const [cert, check] = [await run(["cert", "--config", file]), await run(["config", "check", file])];
+
+  expect([cert.code, check.code]).toEqual([0, 78]);
+  expect(readdirSync(join(directory.path, "tls/n1"))).toContain("node.crt");
+});
+
 it("cert reports why an output directory is unusable", async () => {
   const folder = join(directory.path, "tls");
   writeFileSync(folder, "");
