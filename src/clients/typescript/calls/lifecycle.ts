@@ -57,6 +57,7 @@ export class Lifecycle {
   readonly sessions: Sessions;
   readonly calls: CallRegistry;
   readonly nesting = new Nesting();
+  readonly timeoutMs: number;
   readonly #places: Places;
   readonly #host: ClientHost;
   readonly #ownsHost: boolean;
@@ -69,6 +70,7 @@ export class Lifecycle {
   constructor(host: ClientHost, options: HoldfastOptions, parent?: Lifecycle) {
     const clock = createElapsedClock(host);
     const timeoutMs = timeoutIn(options) ?? defaultTimeoutMs;
+    this.timeoutMs = timeoutMs;
     const { signal: ended } = this.#disconnected;
     // Every request that is waiting to retry listens to this signal, so remove the listener limit.
     setMaxListeners(0, ended, this.draining);

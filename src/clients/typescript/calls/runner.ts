@@ -7,8 +7,8 @@
 import { lockNameErrorOf } from "../../../api/names.ts";
 import type { ScheduleBody } from "../../../api/schemas.ts";
 import { acquire } from "../acquire/acquire.ts";
+import type { AcquireRequest } from "../acquire/acquire-request.ts";
 import { createCallReporter, outcomeWithoutGrant } from "../acquire/call-events.ts";
-import { alreadyHeld } from "../acquire/denials.ts";
 import type { Hold, Lock } from "../acquire/hold.ts";
 import type { ClaimScope } from "../acquire/hold-policy.ts";
 import { createEventListener } from "../acquire/lock-events.ts";
@@ -33,6 +33,7 @@ import {
 } from "../values/errors.ts";
 import { isOnlyPermits, locksIn, namesIn, type RequestedResources } from "../values/resources.ts";
 import type { HeldWork, WorkFactory } from "./held-work.ts";
+import { waitBehindEnclosingHold } from "./inherited-holds.ts";
 import type { Lifecycle } from "./lifecycle.ts";
 import { enclosingOwner, heldAlready } from "./owners.ts";
 import type { ClientCall } from "./registry.ts";
@@ -97,8 +98,9 @@ export class CallRunner {
       const signal = signalIn(options);
       signal?.throwIfAborted();
       call.isTerm = plan.isTerm === true;
-      const { scope, owner } = this.#assignOwner(call, plan);
-      const result = await acquire(this.#lifecycle.acquireContext(), {
+      const isInherited = this.#inheritedName(call, plan) !== undefined;
+      const { scope, owner } = this.#assignOwner(call, plan, isInherited);
+      const request: AcquireRequest = {
         wanted,
         waitMs,
         deadlineMs: deadlineIn(options),
@@ -118,7 +120,19 @@ export class CallRunner {
         interrupt: call.interrupt,
         onEvent: createEventListener(this.#options),
         trackCleanup: (work) => void cleanups.push(work),
-      });
+      };
+      const context = this.#lifecycle.acquireContext();
+      const result = await (isInherited
+        ? waitBehindEnclosingHold(
+            {
+              host: this.#host,
+              timeoutMs: this.#lifecycle.timeoutMs,
+              signal,
+              heldName: () => this.#inheritedName(call, plan),
+            },
+            (limited) => acquire(context, { ...request, signal: limited }),
+          )
+        : acquire(context, request));
       if (result.kind === "denied") throw result.error;
       const { hold } = result;
       const { reason } = call.interrupt;
@@ -141,21 +155,24 @@ export class CallRunner {
     }
   }
 
-  /** Adds the call to its owner, if it has one. Throws AlreadyHeldError if it would wait for its own callback. */
+  /** Returns the first requested lock that an enclosing callback holds. A named holder shares such a lock instead. */
+  #inheritedName(call: ClientCall, { wanted, hasOwnOwner }: CallPlan): string | undefined {
+    const isChecked = call.enclosing.length > 0 && hasOwnOwner !== true && this.#options.as === undefined;
+    return isChecked ? heldAlready(call, locksIn(wanted)) : undefined;
+  }
+
+  /** Adds the call to its owner, if it has one. An owner cannot wait for its own lock, so an inherited one needs another. */
   #assignOwner(
     call: ClientCall,
     { wanted, isOpen, hasOwnOwner }: CallPlan,
+    isInherited: boolean,
   ): { readonly scope: ClaimScope; readonly owner: string | undefined } {
     const { as } = this.#options;
     const isPermits = isOnlyPermits(wanted);
     if (as !== undefined && isPermits && isOpen) return { scope: "named-holder", owner: undefined };
     const scope = as === undefined ? "caller" : isPermits ? "process" : "named-holder";
-    if (hasOwnOwner !== true && call.enclosing.length > 0) {
-      const held = as === undefined ? heldAlready(call, locksIn(wanted)) : undefined;
-      if (held !== undefined) throw alreadyHeld(held);
-      // A named holder's lock joins the owner of enclosing permits, which stay held while it waits.
-      call.owner = enclosingOwner(call);
-    }
+    // A named holder's lock joins the owner of enclosing permits, which stay held while it waits.
+    if (hasOwnOwner !== true && !isInherited && call.enclosing.length > 0) call.owner = enclosingOwner(call);
     if (!isOpen && scope !== "named-holder")
       call.owner ??= { id: randomHex(this.#host, 8), claims: new Set() };
     call.owner?.claims.add(call);

@@ -118,3 +118,31 @@ it("tryLock returns undefined for a lock that its callback took, but throws for 
 
   expect(await world.until(results)).toEqual([undefined, undefined, "AlreadyHeldError", "AlreadyHeldError"]);
 });
+
+describe("a call for the lock of a callback whose async context it has", () => {
+  it("is granted once that callback has returned, as the next job of a shared queue must be", async () => {
+    const { holdfast } = app;
+    let other: Promise<string> | undefined;
+
+    await world.until(
+      holdfast.withLock("a", async () => {
+        other = holdfast.withLock("a", () => "granted");
+        await world.sleep(5_000);
+      }),
+    );
+
+    expect(await world.until(other as Promise<string>)).toBe("granted");
+  });
+
+  it("fails after the client's timeout if the callback waits for it, and leaves no claim", async () => {
+    const { holdfast } = app;
+
+    const { error, ms } = await failureOf(
+      holdfast.withLock("a", () => holdfast.withLock("a", () => undefined)),
+    );
+
+    expect(error).toMatchObject({ name: "AlreadyHeldError" });
+    expect(Math.round(ms / 1_000)).toBe(10);
+    expect(await world.until(holdfast.tryLock("a"))).toBeDefined();
+  });
+});

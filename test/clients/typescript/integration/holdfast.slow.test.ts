@@ -133,7 +133,7 @@ describe("a withLock callback", () => {
     const one = client();
 
     const result = await one.withLock("outer", async () => {
-      const again = await failureOf(one.lock("outer"));
+      const again = await failureOf(one.lock("outer", { waitMs: 50 }));
       const tried = await failureOf(one.tryLock("outer"));
       const others = await Promise.all([one.withLock("b", (lock) => lock.name), one.lock("c")]);
       await others[1].release();

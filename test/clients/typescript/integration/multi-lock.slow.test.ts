@@ -117,10 +117,10 @@ it("a blocked multi-lock acquire reports the unavailable lock in both its error 
   await holder.release();
 });
 
-it("a multi-lock acquire is rejected immediately if the enclosing withLock holds one of the locks", async () => {
+it("a multi-lock acquire is rejected if the enclosing withLock holds one of the locks", async () => {
   const holdfast = client();
 
-  const inner = holdfast.withLock("a", () => holdfast.withLock(["b", "a"], () => "never"));
+  const inner = holdfast.withLock("a", () => holdfast.withLock(["b", "a"], { waitMs: 50 }, () => "never"));
 
   await expect(inner).rejects.toThrow(AlreadyHeldError);
   await expect(inner).rejects.toThrow("already holds or is waiting for a:");
