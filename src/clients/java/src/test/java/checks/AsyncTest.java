@@ -12,8 +12,11 @@ import com.example.holdfast.LeaderLatch;
 import com.example.holdfast.LockEvent;
 import com.example.holdfast.LockRequest;
 import com.example.holdfast.NotAcquiredException;
+import com.example.holdfast.UnavailableException;
+import com.example.holdfast.testing.TestCluster;
 import java.io.IOException;
 import java.time.Duration;
+import java.util.Arrays;
 import java.util.List;
 import java.util.concurrent.BlockingQueue;
 import java.util.concurrent.CompletableFuture;
@@ -75,6 +78,43 @@ public final class AsyncTest extends WithCluster {
     blocker.close();
     granted.get();
     expect(null, failures.poll());
+  }
+
+  @Test
+  public void withLockAsyncNeedsNoThreadPerPendingRelease() throws Exception {
+    TestCluster own = TestCluster.start();
+    try (Holdfast cutOff = Holdfast.builder().endpoints(own.endpoint()).timeout(Duration.ofSeconds(5)).build()) {
+      CompletableFuture<String> stage = new CompletableFuture<>();
+      CountDownLatch started = new CountDownLatch(400);
+      CompletableFuture<?>[] results = new CompletableFuture<?>[400];
+      Arrays.setAll(results, i -> cutOff.withLockAsync(LockRequest.of(uniqueName()), hold -> {
+        started.countDown();
+        return stage;
+      }));
+      started.await();
+      own.close();
+      int before = Thread.activeCount();
+
+      stage.complete("done");
+      CompletableFuture.allOf(results).get();
+
+      // Idle threads last for a minute.
+      expect(true, Thread.activeCount() - before < results.length / 2);
+    } finally {
+      own.close();
+    }
+  }
+
+  @Test
+  public void aSpentDeadlineStillTriesOnce() throws Exception {
+    while (true) {
+      try {
+        client.acquire(LockRequest.of(uniqueName()).deadline(Duration.ofMillis(-5))).close();
+        return;
+      } catch (UnavailableException e) {
+        // A busy host can take longer than the try has.
+      }
+    }
   }
 
   @Test

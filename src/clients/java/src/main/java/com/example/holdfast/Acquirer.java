@@ -126,6 +126,7 @@ final class Acquirer {
   private void start(Acquisition call, Activity.Entry entry) {
     call.isNested = entry.isInHold;
     call.enclosing = entry.enclosing;
+    call.blockedHolds = entry.blocked;
     threads.recovery.add(call);
     entry.onShutdown(() -> threads.execute(call::reject));
     threads.execute(call::start);

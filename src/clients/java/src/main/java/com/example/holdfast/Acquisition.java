@@ -14,6 +14,8 @@ import java.util.concurrent.TimeUnit;
 final class Acquisition implements Recovery.Participant {
   /** How long even the shortest wait allows for the first response, so that it can acquire a free lock. */
   private static final long FIRST_RESPONSE_MS = 2_000;
+  /** Even a spent deadline tries once. */
+  private static final long DEADLINE_MS_MIN = 100;
   /** How long a caller that gives up waits for the withdrawal, so that it leaves no ghost grant if it then exits. */
   private static final long WITHDRAWAL_MS = 1_000;
   /** The same after a deadline, or for a claim that no node has responded to, which makes a confirmation unlikely. */
@@ -33,6 +35,8 @@ final class Acquisition implements Recovery.Participant {
   boolean isNested;
   /** Set before the start. */
   List<Claim> enclosing = List.of();
+  /** Set before the start: the enclosing claims that cannot end before this call does. */
+  List<Claim> blockedHolds = List.of();
 
   private final Sessions client;
   private final NamedHolder named;
@@ -82,7 +86,11 @@ final class Acquisition implements Recovery.Participant {
       scope.after(request.waitMs, this::handleTimeout);
     }
     if (request.deadlineMs != LockRequest.FOREVER) {
-      scope.after(request.deadlineMs - (Clock.now() - begun), () -> fail(timeoutError(), BLIND_WITHDRAWAL_MS));
+      long leftMs = Math.max(request.deadlineMs, DEADLINE_MS_MIN) - (Clock.now() - begun);
+      scope.after(leftMs, () -> fail(timeoutError(), BLIND_WITHDRAWAL_MS));
+    }
+    if (named == null && isBehindEnclosingHold()) {
+      scope.after(client.cluster.timeoutMs, this::maybeFailAsDeadlock);
     }
     next();
   }
@@ -113,6 +121,18 @@ final class Acquisition implements Recovery.Participant {
       failure = why;
     }
     complete(null);
+  }
+
+  private boolean isBehindEnclosingHold() {
+    return enclosing.stream().anyMatch(
+        each -> !each.ended.isDone() && request.resources.stream().anyMatch(resource -> resource.isExcludedBy(each.grant)));
+  }
+
+  /** The cluster cannot see this cycle for an asynchronous or wrapped call, which its hold may or may not wait for. */
+  private void maybeFailAsDeadlock() {
+    if (isBehindEnclosingHold()) {
+      fail(new DeadlockException("Lock \"" + request + "\" is still held by the work that requested it again."));
+    }
   }
 
   private void handleTimeout() {
@@ -205,6 +225,7 @@ final class Acquisition implements Recovery.Participant {
     body.putAll(Map.of("claimId", claim.id, "waitMs", isProbing ? 0 : nextWaitMs(), "pollMs", 0));
     if (outer != null) {
       body.putIfAbsent("beside", outer.id);
+      claim.origin = outer.origin == null ? outer : outer.origin;
     }
     body.putAll(standby);
     acks = session.addAcks(body);
@@ -226,6 +247,7 @@ final class Acquisition implements Recovery.Participant {
    * Returns an enclosing claim that shares one of the shared locks, or null. This claim must then not queue behind a
    * writer, which is waiting for that one. It joins no owner, so later calls of its thread keep the outer one.
    * A claim for an enclosing exclusive lock gets null, because only its owner lets the cluster see that deadlock.
+   * Readers that start one another without waiting would starve the writer, so their chain ends with its first hold.
    */
   private Claim sharerIn(Session session) {
     Claim sharer = null;
@@ -236,7 +258,8 @@ final class Acquisition implements Recovery.Participant {
       if (request.resources.stream().anyMatch(resource -> resource.isExcludedBy(each.grant))) {
         return null;
       }
-      if (sharer == null && request.resources.stream().anyMatch(resource -> resource.isSharedBy(each.grant))) {
+      boolean mayPassOn = each.origin == null || !each.origin.ended.isDone() || blockedHolds.contains(each);
+      if (sharer == null && mayPassOn && request.resources.stream().anyMatch(resource -> resource.isSharedBy(each.grant))) {
         sharer = each;
       }
     }

@@ -53,6 +53,8 @@ final class Activity {
     final boolean isInHold;
     /** The claims of the holds that it is certainly nested in. Its thread may have passed a plain hold on. */
     final List<Claim> enclosing = new ArrayList<>();
+    /** Those of them whose own thread this call blocks. The others may end before it does. */
+    final List<Claim> blocked = new ArrayList<>();
     /** Null until the grant. */
     volatile Claim claim;
     /** Null unless a leader works under the hold. */
@@ -79,6 +81,9 @@ final class Activity {
       for (Entry outer : isInHold ? holding.get(Thread.currentThread()) : List.<Entry>of()) {
         if (outer.claim != null && (outer.kind != Kind.HOLD || outer.helpers.contains(Thread.currentThread()))) {
           enclosing.add(outer.claim);
+          if (thread != null && thread == outer.thread) {
+            blocked.add(outer.claim);
+          }
         }
       }
       admitsNested = kind != Kind.HOLD || stopping.getCount() > 0;

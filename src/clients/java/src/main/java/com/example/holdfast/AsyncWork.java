@@ -5,6 +5,7 @@ import java.util.concurrent.CancellationException;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionStage;
 import java.util.function.BiConsumer;
+import java.util.function.Consumer;
 import java.util.function.Function;
 
 /** One call of {@link Holdfast#withLockAsync}. Its steps run as callbacks, never on the application's threads. */
@@ -71,28 +72,41 @@ final class AsyncWork<T> {
 
   /** The hold and the error may be null. As in try-with-resources, the work's failure takes precedence over a loss. */
   private void finish(Hold hold, T value, Throwable error) {
-    Throwable failure = error;
-    try {
-      if (hold != null) {
-        try {
-          if (run != null) {
-            run.end(error);
-          }
-        } finally {
-          hold.close();
-        }
-      }
-    } catch (RuntimeException | Error e) {
-      if (failure == null) {
-        failure = e;
-      } else if (failure != e) {
-        failure.addSuppressed(e);
-      }
-    } finally {
-      if (hold != null) {
-        hold.entry.end();
-      }
+    if (hold == null) {
+      complete(value, error);
+      return;
     }
+    Throwable failure = endRun(error);
+    Consumer<Throwable> closed = loss -> {
+      hold.entry.end();
+      complete(value, firstOf(failure, loss));
+    };
+    try {
+      hold.closeThen(closed);
+    } catch (Error e) {
+      closed.accept(e);
+    }
+  }
+
+  private Throwable endRun(Throwable error) {
+    try {
+      if (run != null) {
+        run.end(error);
+      }
+      return error;
+    } catch (RuntimeException | Error e) {
+      return firstOf(error, e);
+    }
+  }
+
+  private static Throwable firstOf(Throwable first, Throwable second) {
+    if (first != null && second != null && first != second) {
+      first.addSuppressed(second);
+    }
+    return first == null ? second : first;
+  }
+
+  private void complete(T value, Throwable failure) {
     if (failure == null) {
       result.deliver(value);
     } else {

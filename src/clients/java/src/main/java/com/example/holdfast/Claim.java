@@ -23,6 +23,8 @@ final class Claim {
   String id;
   /** The grant. It is not modified once the application has the hold. */
   Json grant;
+  /** The hold that first let this claim, or one that it is nested in, skip the queue. Null if it took its turn. */
+  Claim origin;
   /** Null unless an operator has revoked the hold with a grace period. */
   volatile Revocation revocation;
   /** The fields that the release reports. */

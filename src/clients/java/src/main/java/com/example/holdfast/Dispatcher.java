@@ -48,6 +48,7 @@ final class Dispatcher {
   private final Cluster cluster;
   private final Map<Lane, Backlog> backlogs = new EnumMap<>(Lane.class);
   private int batchesInFlight;
+  private long lastBatchMs;
   private boolean isDrainScheduled;
   /** The number of recent concurrent callers, which is the size worth lingering for. */
   private int callers;
@@ -90,7 +91,7 @@ final class Dispatcher {
       flush();
     }
     if (flushTimer == null && canSendBatch()) {
-      flushTimer = cluster.threads.schedule(batchesInFlight == 0 ? LINGER_MS : BEHIND_BATCH_MS, this::flush);
+      flushTimer = cluster.threads.schedule(flushDelayMs(), this::flush);
     }
     for (Backlog backlog : backlogs.values()) {
       for (Call call : take(backlog.singles, CALLS_MAX - backlog.singlesInFlight)) {
@@ -101,6 +102,14 @@ final class Dispatcher {
         });
       }
     }
+  }
+
+  /** On a slow network, the batches are spread over a response time. Otherwise later calls would wait for a whole one. */
+  private long flushDelayMs() {
+    if (batchesInFlight < BATCHES_MAX / 2) {
+      return batchesInFlight == 0 ? LINGER_MS : BEHIND_BATCH_MS;
+    }
+    return Math.max(BEHIND_BATCH_MS, lastBatchMs / BATCHES_MAX);
   }
 
   private int batchableCount() {
@@ -160,7 +169,9 @@ final class Dispatcher {
       return;
     }
     batchesInFlight++;
+    long sentAt = Clock.now();
     Runnable done = () -> {
+      lastBatchMs = Clock.now() - sentAt;
       batchesInFlight--;
       callers = calls.size() + batchableCount();
       cancelFlushTimer();

@@ -5,6 +5,7 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.Callable;
 import java.util.concurrent.CompletableFuture;
+import java.util.function.Consumer;
 import java.util.stream.Collectors;
 
 /**
@@ -235,7 +236,7 @@ public final class Hold implements AutoCloseable {
       return;
     }
     try {
-      releaseAndReport();
+      reportEnd(Threads.awaitUninterruptibly(startRelease()));
     } finally {
       if (!entry.kind.runsFunction()) {
         entry.end();
@@ -243,17 +244,37 @@ public final class Hold implements AutoCloseable {
     }
   }
 
-  private void releaseAndReport() {
-    CompletableFuture<LockLostException> lost = notifier.lost;
-    HoldfastException unconfirmed;
+  /** Like {@link #close} for a function's hold, but blocks no thread. Calls back with what that would throw, or null. */
+  void closeThen(Consumer<Throwable> then) {
+    if (!notifier.interrupter.close()) {
+      then.accept(null);
+      return;
+    }
+    Threads threads = cluster.threads;
+    threads.when(startRelease(), unconfirmed -> threads.callBack(() -> {
+      Throwable failure = null;
+      try {
+        reportEnd(unconfirmed);
+      } catch (RuntimeException | Error e) {
+        failure = e;
+      }
+      then.accept(failure);
+    }));
+  }
+
+  private CompletableFuture<HoldfastException> startRelease() {
     try {
       loss();
       claim.ended.complete(null);
-      unconfirmed = release();
+      return release();
     } catch (Error e) { // The release may not have started, so the session must not keep renewing the lock.
       cluster.threads.fail(e);
       throw e;
     }
+  }
+
+  private void reportEnd(HoldfastException unconfirmed) {
+    CompletableFuture<LockLostException> lost = notifier.lost;
     HoldfastException error = loss() != null ? loss() : unconfirmed;
     events.ended(error);
     events.finished(error instanceof LockLostException ? "lost" : callOutcome);
@@ -334,10 +355,10 @@ public final class Hold implements AutoCloseable {
     return claim.loss();
   }
 
-  /** Returns null if a node has confirmed the release. */
-  private HoldfastException release() {
+  /** Completes with null if a node has confirmed the release. */
+  private CompletableFuture<HoldfastException> release() {
     Threads threads = cluster.threads;
-    return Threads.awaitUninterruptibly(threads.<HoldfastException>call(why -> why, result -> {
+    return threads.call(why -> why, result -> {
       CompletableFuture<HoldfastException> released = claim.release();
       Loop.Task timer = threads.schedule(cluster.timeoutMs, () -> {
         cluster.activity.delayShutdownUntil(released);
@@ -345,7 +366,7 @@ public final class Hold implements AutoCloseable {
       });
       threads.when(result, unconfirmed -> timer.cancel());
       threads.when(released, result::complete);
-    }));
+    });
   }
 
   private Map<String, String> sequencersIn(Json view) {

@@ -77,11 +77,13 @@ public final class LockRequest {
    * Limits the whole acquisition, whatever the cluster does. The call then throws {@link NotAcquiredException} if the
    * lock is taken, and otherwise {@link UnavailableException}. It does not limit the work or the release.
    *
-   * @param limit the time from the start of each call that uses this request
+   * @param limit the time from the start of each call that uses this request. The call tries for at least 100 ms, even
+   *     if the limit is negative.
    * @return the new request
    */
   public LockRequest deadline(Duration limit) {
-    return new LockRequest(resources, waitMs, Clock.toMillis(limit), overdueAfterMs, keepsError, options, metadata);
+    long limitMs = limit.isNegative() ? 0 : Clock.toMillis(limit);
+    return new LockRequest(resources, waitMs, limitMs, overdueAfterMs, keepsError, options, metadata);
   }
 
   /**
