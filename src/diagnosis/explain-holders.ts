@@ -60,7 +60,12 @@ export function explainHolders(
   return {
     state: "held",
     summary: `${name} has been held${by}${holds.length > 1 ? ", among others" : ""}.`,
-    details: those(describePermits(item), ...describeHolds(item, holds), describeFit(item)),
+    details: those(
+      describePermits(item),
+      ...describeHolds(item, holds),
+      describeFit(item),
+      describeOwnWaits(item),
+    ),
     steps: isInTheWay && missing > 0 ? stepsFor(item, remaining, missing) : [],
     isOrdinary,
   };
@@ -112,6 +117,16 @@ function describePermits(item: NamedView): string | undefined {
 
 function describeFit(item: NamedView): string | undefined {
   return item.queueLength > 0 && missingFor(item) <= 0 ? "No holder blocks the first waiter." : undefined;
+}
+
+/** A pool of workers with long jobs looks the same, so this is only a hint. */
+function describeOwnWaits({ holders, queue = [] }: NamedView): string | undefined {
+  const isAlsoWaiting = ({ sessionRef, heldMs }: HolderView): boolean =>
+    heldMs >= longWaitMs &&
+    queue.some((one) => one.sessionRef === sessionRef && one.standby !== true && one.waitedMs >= longWaitMs);
+  return holders.every(isAlsoWaiting)
+    ? "Every holder's session is also waiting for it. That is a deadlock if the holders wait for those requests, as for a child task."
+    : undefined;
 }
 
 function describeHolds(item: NamedView, holds: readonly Hold[]): readonly string[] {

@@ -59,6 +59,15 @@ describe("a lock's explanation", () => {
     });
   });
 
+  it.each([
+    ["points out that its holder's session also waits for it", client.sessionRef, true],
+    ["does not suspect a deadlock if another session waits", "fedcba9876543210", false],
+  ])("%s", (_, sessionRef, isSuspected) => {
+    const { details } = explainName({ item: held({ lease: fresh, sessionRef }) }, clock);
+
+    expect(details.some((line) => line.includes("also waiting for it"))).toBe(isSuspected);
+  });
+
   it("does not count standbys as a problem, even behind a named holder that renews rarely", () => {
     const item = {
       ...held({ lease: { ttlMs: 900_000, expiresInMs: 800_000, named: true, renewed: true } }, true),
