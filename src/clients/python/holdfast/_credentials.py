@@ -20,6 +20,7 @@ from ._supplier import Supplier
 _CHECK_SECONDS = 1.0
 _LOAD_WAIT_SECONDS = 0.2  # How long a rejected keepalive waits for the token file.
 _FALLBACK_SECONDS = 30.0  # How long until a JWT that a node could not verify is tried again.
+_PARTIAL_CHAIN = 0x80000  # `ssl.VERIFY_X509_PARTIAL_CHAIN`, which Python names only from 3.10.
 _STALE = [-1]  # Matches no modification times, so the next check reads the files again.
 _BLOCK = re.compile(r"-----BEGIN ((?:TRUSTED |X509 )?CERTIFICATE)-----([^-]*)-----END \1-----")
 # An escaped line break does not end a comment, because it may be within a certificate.
@@ -210,9 +211,11 @@ def _trusting(text: str) -> ssl.SSLContext:
     if not certificates:
         raise ValueError("contains no valid PEM certificate: use the cluster's ca.crt")
     try:
-        return ssl.create_default_context(cadata=certificates)
+        tls = ssl.create_default_context(cadata=certificates)
     except ssl.SSLError as error:
         raise ValueError(f"contains an invalid certificate ({error}): use the cluster's ca.crt") from None
+    tls.verify_flags |= _PARTIAL_CHAIN  # Every certificate is a trust anchor, even an intermediate one.
+    return tls
 
 
 def extract_certificates(text: str) -> list[str]:

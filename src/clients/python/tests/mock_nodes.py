@@ -46,9 +46,11 @@ class Handler(http.server.BaseHTTPRequestHandler):
 
 
 class MockNode(http.server.ThreadingHTTPServer):
-    def __init__(self):
+    def __init__(self, tls=None):
         super().__init__(("127.0.0.1", 0), Handler)
-        self.url = f"http://127.0.0.1:{self.server_port}"
+        if tls is not None:
+            self.socket = tls.wrap_socket(self.socket, server_side=True)
+        self.url = f"{'https' if tls else 'http'}://127.0.0.1:{self.server_port}"
         self.renewals = []  # The connection of each.
         self.responses = 0
         self.script = lambda request: None  # May return more fields for the response, such as `status`.
