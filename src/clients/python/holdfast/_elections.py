@@ -71,7 +71,8 @@ async def _lead_until_lost(term: Hold, lead: Callable[[Hold], Awaitable[T]]) -> 
 async def _cancel_and_wait(task: asyncio.Future[T]) -> None:
     """Waits even if it is cancelled itself, so that the lock outlasts the leader's cleanup."""
     cancellation = None
-    while task.cancel():
+    task.cancel()  # Only once: AnyIO repeats its cancellations, and `cancel` ignores its shields.
+    while not task.done():
         try:
             await asyncio.wait([task])
         except asyncio.CancelledError as error:

@@ -781,5 +781,25 @@ def test_threads_keep_their_holds_during_the_cleanup_after_a_fork_in_c():
     os._exit(0)
 
 
+async def test_repeated_cancellation_of_a_leader():
+    """cancels a leader once, however often its campaign is cancelled"""
+    steps = []
+
+    async def lead(_):
+        try:
+            steps.append("leading")
+            await asyncio.Event().wait()
+        finally:
+            for _ in range(3):
+                await asyncio.sleep(0.02)
+                steps.append("cleanup")
+
+    campaign = asyncio.ensure_future(h.elect_async(A, lead))
+    await until_async(lambda: steps)
+    while campaign.cancel():
+        await asyncio.sleep(0.001)
+    assert campaign.cancelled() and steps.count("cleanup") == 3, steps
+
+
 if __name__ == "__main__":
     run_named_test(globals())
