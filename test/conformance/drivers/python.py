@@ -9,10 +9,9 @@ import signal
 import socket
 import sys
 import threading
-import time
 from concurrent.futures import ThreadPoolExecutor
 
-from holdfast import Holdfast, LockLost, NotAcquired, NotRecorded, Schedule
+from holdfast import Holdfast, LockLost, NotAcquired, NotRecorded, Schedule, _clock
 
 FEATURES = (
     "shared permits slots several notes once named max-hold elections changes deadlock cancel check crowd "
@@ -258,8 +257,8 @@ class Driver:
             emit(event="change", id=request["id"], state=change["state"])
 
     async def set_clock(self, request):
-        wall = time.time
-        time.time = lambda: wall() + seconds(request["byMs"])
+        wall = _clock._wall
+        _clock._wall = lambda: wall() + seconds(request["byMs"])
 
     async def handle(self, request):
         self.tasks[request["id"]] = asyncio.current_task()

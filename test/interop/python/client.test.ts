@@ -626,15 +626,16 @@ with Holdfast(label="me") as h: asyncio.run(main())`);
 
   it("also checks lease expiry against the wall clock, in case the machine was suspended", async () => {
     const program = python(`
+from holdfast import _clock
 h = Holdfast()
 for look in (lambda lock: lock.check(), lambda lock: print("told", lock.lost.wait(20))):
     try:
         with h.lock("paused") as lock:
-            now = time.time
-            time.time = lambda: now() + 3600
+            now = _clock._wall
+            _clock._wall = lambda: now() + 3600
             look(lock)
     except LockLost as error: print(error)
-    time.time = now
+    _clock._wall = now
     h.close()
     h = Holdfast()`);
 

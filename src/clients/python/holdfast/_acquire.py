@@ -8,13 +8,13 @@ waiting task needs neither a thread nor a connection.
 from __future__ import annotations
 
 import math
-import time
 import uuid
 from typing import Generator, NamedTuple, Optional, Tuple
 
 from ._arguments import Limits, Target, lock_path, resource_name, trim, without_none
+from ._backoff import backoff_seconds
 from ._claims import POLL_SECONDS, Claim
-from ._clock import now
+from ._clock import monotonic, now
 from ._concurrency import AwaitableEvent
 from ._errors import (
     HoldfastError,
@@ -39,6 +39,7 @@ _BUSY_SECONDS = 0.5
 _ELAPSED_SECONDS = 0.1
 _GIVE_UP_SECONDS = 2.0
 _FIRST_RESPONSE_SECONDS = 2.0  # A wait limit is also a deadline, but leaves this long to reach a node.
+_SHORT_LIVED_SECONDS = 2.0
 _GRACE_SECONDS = 0.1  # For the cluster's own response to the end of the wait.
 # The claim of a nested `holdfast run`, which covers only the processes inside that command.
 _SCOPED_PREFIX = "run_"
@@ -50,7 +51,7 @@ class Pause(NamedTuple):
     event: AwaitableEvent
     seconds: float | None
     blocked_by: tuple[Json, ...] = ()
-    is_for_place: bool = False  # The wait is in the client's call queue, and not for a holder.
+    is_in_client: bool = False  # The wait is not for a holder.
 
 
 class Grant(NamedTuple):
@@ -81,7 +82,7 @@ class Acquisition:
             self.reporter = target.create_reporter(runtime, target)
         self.owner = owner
         self._runtime, self._target, self._is_own = runtime, target, is_own
-        self._started = time.monotonic()
+        self._started = monotonic()
         wait_end, end = (math.inf if each is None else self._started + each for each in limits)
         is_try_lock = wait_end == self._started
         if not is_try_lock:
@@ -95,6 +96,7 @@ class Acquisition:
         self._submission: Submission | None = None  # Of the current claim, unless that was adopted.
         self._is_cancelled = self._is_stepping = False
         self._is_last_claim = False  # Whether the current claim waits until the deadline.
+        self._short_lived: list[float] = []  # When the latest sessions ended, if each did so at once.
         self._steps = self._run()
 
     def step(self) -> Pause | None:
@@ -144,7 +146,7 @@ class Acquisition:
 
     @property
     def _left(self) -> float:
-        return max(0, self._deadline - time.monotonic())
+        return max(0, self._deadline - monotonic())
 
     def _run(self) -> Generator[Pause, None, None]:
         yield from self._acquire()
@@ -152,7 +154,10 @@ class Acquisition:
             self.reporter.handle_grant(self.grant.session, self.grant.claim)
 
     def _acquire(self) -> Generator[Pause, None, None]:
+        session = None
         while True:
+            if session is not None and session.is_over:
+                yield from self._back_off_after(session)
             session = self._runtime.live_session()
             yield from self._take_place()
             if session.is_over:
@@ -192,13 +197,24 @@ class Acquisition:
             if delay > 0:
                 yield Pause(AwaitableEvent(), delay)
 
+    def _back_off_after(self, ended: Session) -> Generator[Pause, None, None]:
+        """Limits the sessions that one call opens if each of them ends at once."""
+        if monotonic() - ended.opened_at > _SHORT_LIVED_SECONDS:
+            self._short_lived.clear()
+            return
+        self._short_lived.append(monotonic())
+        if self._short_lived[-1] - self._short_lived[0] > self._runtime.timeout:
+            text = f"each new session ended at once ({(ended.end_reason or ended.lapse()).message})"
+            raise Unavailable("unavailable", f"{text}. Check whether this host's clock jumps or is mocked")
+        yield Pause(AwaitableEvent(), backoff_seconds(len(self._short_lived), 0, 1), is_in_client=True)
+
     def _take_place(self) -> Generator[Pause, None, None]:
         place = self._place
         taken = None if place is None else place.take()
         if place is None or taken is None:
             return
         while not taken.is_set():  # A timer of uvloop can end the pause early.
-            yield Pause(taken, None, is_for_place=True)
+            yield Pause(taken, None, is_in_client=True)
         if place.stalled >= self._runtime.timeout or place.is_late:
             self._free_place(False)
             raise Unavailable("unavailable", "earlier acquires of this client got no response in time")

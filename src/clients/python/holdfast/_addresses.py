@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import enum
 import math
-import time
 from typing import Protocol
 
+from ._clock import monotonic
 from ._http import Request
 from ._lookup import Peer
 from ._resends import RESEND_AFTER_SECONDS, SLOW_SECONDS
@@ -77,7 +77,7 @@ class _ClusterState(Protocol):
 class Try:
     def __init__(self, address: Address, request: Request, timeout: float, table: _ClusterState) -> None:
         """`timeout` is that of the whole request."""
-        self.address, self.request, self.sent = address, request, time.monotonic()
+        self.address, self.request, self.sent = address, request, monotonic()
         self.term, self.leader = table.term, table.leader  # What the client knew last.
         self.node = address.node  # The one that it probably reaches.
         self.peer: Peer | None = None
@@ -96,7 +96,7 @@ class Try:
 
     def has_used(self, share: float) -> bool:
         """Returns whether this share of the time until it is overdue has passed."""
-        return self.is_unreached or time.monotonic() > self.sent + share * (self._overdue_at - self.sent)
+        return self.is_unreached or monotonic() > self.sent + share * (self._overdue_at - self.sent)
 
     def record_unreached(self) -> None:
         self.is_unreached = not self.address.is_open

@@ -16,6 +16,7 @@ from typing import Callable, NamedTuple
 from ._addresses import Address, State, Try
 from ._backoff import ABSENT_TIMEOUT_SECONDS, REDIRECTS_MAX, backoff_seconds
 from ._classify import Reply, Unusable, Verdict
+from ._clock import monotonic
 from ._concurrency import Job, run_in_thread, wait_in_slices
 from ._discovery import Discovery
 from ._endpoints import are_dev_endpoints, explain_failure, lacks_tls, origin_of
@@ -57,7 +58,7 @@ class Call:
         submission: Submission | None = None,
     ) -> None:
         self._routing, self._request, self._cluster, self._stop = routing, request, cluster, stop
-        self._begun, self._timeout = time.monotonic(), timeout
+        self._begun, self._timeout = monotonic(), timeout
         self._end = self._begun + timeout + request.held
         self._submission = submission
         if submission is not None and submission.place is not None:
@@ -98,7 +99,7 @@ class Call:
             if self._submission is not None and not self._submission.begin(self.attempt):
                 raise Abandoned
             try:
-                reply = self._send(max(0.1, self._end - time.monotonic()))
+                reply = self._send(max(0.1, self._end - monotonic()))
                 self._is_in_doubt |= self.attempt.is_resent
                 if reply.verdict is Verdict.FINAL:
                     if not (self._request.needs_leader and reply.status < 300 and "leader" not in reply.body):
@@ -121,7 +122,7 @@ class Call:
                     if self._submission is not None and self._submission.place is not None:
                         self._end = max(self._end, self._submission.place.progressed_at + self._timeout)
                     # A handshake would only add to the overload.
-                    has_time = self._end - self._request.held - time.monotonic() > self._timeout / 4
+                    has_time = self._end - self._request.held - monotonic() > self._timeout / 4
                     target = address if has_time else None
                 elif reply.verdict is Verdict.REDIRECT:
                     target, reason = self._follow(address.url, reply)
@@ -136,7 +137,7 @@ class Call:
             candidates = self._routing.transport.table.candidates(self._request.is_keepalive)
             has_untried = any(each not in self._tried for each in candidates)
             pause = self._pause_after(reply, has_untried)
-            is_late = time.monotonic() + pause >= self._end
+            is_late = monotonic() + pause >= self._end
             if rejection is not None and (is_late or not has_untried):
                 return rejection
             self._check_may_continue(reason, is_late)
@@ -179,11 +180,11 @@ class Call:
         best = table.candidates(False)[0]
         if reply is None and (has_untried or (best.is_open and best is not self.attempt.address)):
             return 0
-        body, self._failing_since = reply.body if reply else {}, min(self._failing_since, time.monotonic())
+        body, self._failing_since = reply.body if reply else {}, min(self._failing_since, monotonic())
         # A node without a leader may be the only one, so its advice does not delay the search for another.
         # In a cluster that may be busy, the pause spreads a fleet's handshakes, if the request can afford it.
-        may_hurry = table.was_quiet or self._end - time.monotonic() <= _SHORT_OF_TIME_SECONDS
-        is_searching = may_hurry and time.monotonic() - self._failing_since < _SEARCH_SECONDS
+        may_hurry = table.was_quiet or self._end - monotonic() <= _SHORT_OF_TIME_SECONDS
+        is_searching = may_hurry and monotonic() - self._failing_since < _SEARCH_SECONDS
         lacks_leader = body.get("code") in ("no-leader", "indeterminate")
         return backoff_seconds(
             self._pauses, 0 if is_searching and lacks_leader else body.get("retryAfterMs", 0)
@@ -209,7 +210,7 @@ class Call:
         if attempt.address.is_shared:
             self._routing.transport.record_overdue(attempt)
         else:
-            attempt.address.record_failure(State.SILENT, time.monotonic())
+            attempt.address.record_failure(State.SILENT, monotonic())
         self._is_in_doubt = self._has_listener = True
         call, stop = copy.copy(self), self._stop
         call._tried, call._earlier = [], [*earlier, attempt]
@@ -270,7 +271,7 @@ class Call:
         )
         is_absent = is_new and self._routing.fails_fast
         if not self._has_listener and (
-            is_late or (is_absent and time.monotonic() - self._begun > ABSENT_TIMEOUT_SECONDS)
+            is_late or (is_absent and monotonic() - self._begun > ABSENT_TIMEOUT_SECONDS)
         ):
             text = f"no node is responding ({reason}); tried: {', '.join(known)}"
             if are_dev_endpoints(known):

@@ -12,7 +12,6 @@ import inspect
 import numbers
 import os
 import threading
-import time
 from typing import AsyncIterator, Awaitable, Callable, Iterable, Iterator, Mapping, TypeVar
 
 from . import _changes, _elections, _process
@@ -35,6 +34,7 @@ from ._arguments import (
 )
 from ._attempt import Attempt
 from ._changes import ChangeSource, Holder, Leader, LeaderSource
+from ._clock import monotonic
 from ._concurrency import is_held_by_caller, run_in_thread
 from ._errors import HoldfastError, Json, lost_earlier_error, rejection_error
 from ._events import CallEvent, FailedWait, Hook, Hooks, SessionState, warn_visibly
@@ -196,7 +196,7 @@ class Holdfast:
         An integer key is also skipped if a job with a higher number has succeeded. With a Schedule, the key
         is the last scheduled time, and the job is monitored.
         """
-        identity, started = identify_job(key), time.monotonic()
+        identity, started = identify_job(key), monotonic()
         lock = self.lock(normalize("name", name), wait, max_hold=max_hold, overdue_after=overdue_after)
         _set_deadline(lock, deadline)
         lock._state.target = job_target(lock._state.target, identity, keep_error)
@@ -224,7 +224,7 @@ class Holdfast:
         deadline: Duration | None = None,
     ) -> OnceResult[T]:
         """Like `once`. From Python 3.11, work that swallows its task's cancellation raises NotRecorded."""
-        identity, started, workers = identify_job(key), time.monotonic(), self._runtime.get().workers
+        identity, started, workers = identify_job(key), monotonic(), self._runtime.get().workers
         lock = self.lock(normalize("name", name), wait, max_hold=max_hold, overdue_after=overdue_after)
         _set_deadline(lock, deadline)
         lock._state.target = job_target(lock._state.target, identity, keep_error)
@@ -425,7 +425,7 @@ class Holdfast:
         lifecycle.begin_draining()
         lifecycle.closed.set()
         runtimes = self._runtime.get(), self._guard_runtime.get()
-        deadline = time.monotonic() + _BLOCKS_SECONDS
+        deadline = monotonic() + _BLOCKS_SECONDS
         for runtime in runtimes:
             runtime.stop_session()
         kept = [each.name for each in holds if each.fence and not (each._blocks or each._is_left)]
@@ -462,7 +462,7 @@ class Holdfast:
         """Excludes the named holder's other processes, which share the hold on the job's lock."""
         target = lock_target(f"{trim(hold.name)}#once", False, {})
         target = target._replace(is_standby=hold._state.target.is_standby)
-        guard = Lock(self._guard_runtime, None, Hooks(), target, limits.after(time.monotonic() - started))
+        guard = Lock(self._guard_runtime, None, Hooks(), target, limits.after(monotonic() - started))
         guard._state.is_guard = True
         return guard
 

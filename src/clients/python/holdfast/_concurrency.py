@@ -11,8 +11,9 @@ import contextlib
 import contextvars
 import sys
 import threading
-import time
 from typing import Any, Callable, Generator, Generic, TypeVar
+
+from ._clock import monotonic
 
 T = TypeVar("T")
 Tick = Callable[[], None]  # Called between the slices of a wait. It raises to abandon the wait.
@@ -36,8 +37,8 @@ def start_thread(work: Callable[[], object], role: str) -> threading.Thread:
 
 
 def wait_in_slices(event: threading.Event, seconds: float, tick: Tick) -> bool:
-    until = time.monotonic() + seconds
-    while not event.wait(min(SLICE_SECONDS, until - time.monotonic())) and time.monotonic() < until:
+    until = monotonic() + seconds
+    while not event.wait(min(SLICE_SECONDS, until - monotonic())) and monotonic() < until:
         tick()
     return event.is_set()
 
@@ -92,7 +93,7 @@ class Job(Generic[T]):
     def __init__(self, work: Callable[[], T]) -> None:
         self.done = AwaitableEvent()
         self._work = work
-        self._submitted_at = time.monotonic()
+        self._submitted_at = monotonic()
         self._error: BaseException | None = None
 
     def run(self) -> None:

@@ -6,11 +6,11 @@ import contextlib
 import os
 import re
 import ssl
-import time
 from pathlib import Path
 from typing import Callable
 
 from ._classify import Reply
+from ._clock import monotonic
 from ._concurrency import Job, Tick, run_in_thread
 from ._errors import HoldfastError
 from ._signals import reraise_if_from_handler
@@ -75,7 +75,7 @@ class Credentials:
         """
         if self._supplier is not None and not self._supplier.token:
             self._supplier.refresh("", self._timeout)
-        if keepalive_tick is None and time.monotonic() >= self._check_at:
+        if keepalive_tick is None and monotonic() >= self._check_at:
             self.load()
         token = self._current()[2] if self._supplier is None else self._supplier.token
         reply = self._send_or_fall_back(token, send)
@@ -100,7 +100,7 @@ class Credentials:
         """
         fallback = next((each for each in self._accepted if each and each != token), "")
         unverified, retry_at = self._unverified
-        if fallback and token == unverified and time.monotonic() < retry_at:
+        if fallback and token == unverified and monotonic() < retry_at:
             older = self._record(fallback, send(fallback))
             if not _blames_token(older):
                 return older
@@ -108,7 +108,7 @@ class Credentials:
         reply = self._record(token, send(token))
         if reply.body.get("reason") != "jwt-key":
             return reply
-        self._unverified = token, time.monotonic() + _FALLBACK_SECONDS
+        self._unverified = token, monotonic() + _FALLBACK_SECONDS
         older = self._record(fallback, send(fallback)) if fallback else reply
         return reply if _blames_token(older) else older
 
@@ -122,7 +122,7 @@ class Credentials:
 
     def maybe_load_in_background(self, wait: float = 0) -> None:
         """A blocked load keeps its thread, so the pause before another one doubles each time."""
-        now, is_blocked = time.monotonic(), self._loading is not None and not self._loading.done.is_set()
+        now, is_blocked = monotonic(), self._loading is not None and not self._loading.done.is_set()
         due = self._load_again_at if is_blocked else self._check_at
         if (self._ca_file or self._token_file) and now >= due:
             self._load_pause = 2 * self._load_pause if is_blocked else 1
@@ -144,7 +144,7 @@ class Credentials:
             if self._loaded is None or times != self._loaded[0]:
                 tls, is_current = self._read_ca()
                 self._loaded = times if is_current else _STALE, tls, self._read_token()
-            self._check_at = time.monotonic() + _CHECK_SECONDS
+            self._check_at = monotonic() + _CHECK_SECONDS
         except (OSError, ValueError) as error:
             reraise_if_from_handler(error)
             # The file may be half written. The next request tries again.

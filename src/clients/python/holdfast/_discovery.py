@@ -8,12 +8,12 @@ from __future__ import annotations
 
 import contextlib
 import math
-import time
 from typing import Callable
 
 from ._addresses import OVERDUE_SECONDS_MAX, Address, State, Try
 from ._backoff import DEFAULT_TIMEOUT_SECONDS
 from ._classify import Reply, Unusable
+from ._clock import monotonic
 from ._concurrency import start_thread
 from ._endpoints import without_prefix
 from ._http import Request
@@ -49,12 +49,12 @@ class Discovery:
                 self._query(attempt.address)
 
     def maybe_refresh(self, address: Address) -> None:
-        if time.monotonic() >= self._transport.discover_at:
-            self._transport.discover_at = time.monotonic() + OVERDUE_SECONDS_MAX  # Unless it succeeds.
+        if monotonic() >= self._transport.discover_at:
+            self._transport.discover_at = monotonic() + OVERDUE_SECONDS_MAX  # Unless it succeeds.
             self._query(address)
 
     def maybe_grow(self, wanted: int) -> None:
-        if self._transport.table.may_grow(wanted, time.monotonic(), self._transport.random.random()):
+        if self._transport.table.may_grow(wanted, monotonic(), self._transport.random.random()):
             self.connect(False, lambda _: True)
 
     def connect(self, is_urgent: bool, matches: Callable[[Address], bool]) -> None:
@@ -63,7 +63,7 @@ class Discovery:
         busy = {a: a.query for a in list(table.all.values()) if a.query and not a.query.is_over}
         # Two of five nodes may hang, and two full waits would use up a new client's timeout.
         share = 0.5 if self._transport.responded_at == math.inf else 1
-        now, is_eager = time.monotonic(), is_urgent and table.was_quiet
+        now, is_eager = monotonic(), is_urgent and table.was_quiet
         for each, query in busy.items():
             if each.state is State.UNUSED and is_eager and now - query.sent >= SLOW_SECONDS:
                 each.record_failure(State.SILENT, now)

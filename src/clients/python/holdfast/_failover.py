@@ -9,11 +9,11 @@ from __future__ import annotations
 
 import contextlib
 import socket
-import time
 import urllib.parse
 from typing import Callable
 
 from ._addresses import OVERDUE_SECONDS_MAX, Address, State, Try
+from ._clock import monotonic
 from ._concurrency import start_thread
 from ._discovery import Discovery
 from ._errors import Json
@@ -37,7 +37,7 @@ class FailoverWatch:
 
         Calls `resend` while the try is overdue and another node may serve its request.
         """
-        address, now = attempt.address, time.monotonic()
+        address, now = attempt.address, monotonic()
         if now - attempt.sent < SLOW_SECONDS:
             return
         address.slow[attempt] = None
@@ -68,7 +68,7 @@ class FailoverWatch:
         """A new client's call must be overdue for this, because its whole fleet may be starting."""
         address, is_poll = attempt.address, attempt.request.held > 0
         table = self._transport.table
-        is_settled = time.monotonic() - self._transport.responded_at > OVERDUE_SECONDS_MAX
+        is_settled = monotonic() - self._transport.responded_at > OVERDUE_SECONDS_MAX
         # A retry after a timeout may have no time left to become overdue.
         is_late = not address.is_open and bool(table.ranked(lambda each: each.state is State.SILENT))
         if is_poll and self._transport.discover_at == 0:  # Its first request is a long poll.
@@ -80,7 +80,7 @@ class FailoverWatch:
 
     def _may_poll(self, address: Address) -> bool:
         """Unless a poll uses a new connection, the next keepalive may close it as surplus."""
-        return address not in self._watched and time.monotonic() >= self._poll_at
+        return address not in self._watched and monotonic() >= self._poll_at
 
     def _poll(self, address: Address, other: Address) -> None:
         """The poll outlasts the slow tries, because abandoning it would close a connection."""
@@ -90,7 +90,7 @@ class FailoverWatch:
         node = (tries[0].node if tries else "") or address.node
         path = f"/v1/cluster?afterTerm={term}&pollMs={_POLL_SECONDS * 1000}"
         path += f"&member={urllib.parse.quote(node)}" if node else ""
-        self._poll_at = time.monotonic() + SLOW_SECONDS
+        self._poll_at = monotonic() + SLOW_SECONDS
         with contextlib.suppress(Exception):  # The polled node may be down too. The next poll avoids it.
             poll = Try(other, Request("GET", path, {}, held=_POLL_SECONDS, is_discovery=True), 0, table)
             view = self._discovery.send(poll, _POLL_SECONDS + OVERDUE_SECONDS_MAX).body

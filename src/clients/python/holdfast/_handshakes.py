@@ -6,8 +6,8 @@ Keepalives bypass the limit: one address can be a load balancer with a dead back
 from __future__ import annotations
 
 import threading
-import time
 
+from ._clock import monotonic
 from ._resends import SLOW_SECONDS
 
 _TURN_SECONDS = 3.0  # How long a handshake delays the next one.
@@ -22,10 +22,10 @@ class Handshakes:
         """If the turn is taken, returns false after `seconds`, or sooner if there is news."""
         with self._changed:
             # A signal handler or finalizer cannot wait for the request that it has interrupted.
-            if time.monotonic() < self._until and self._thread != threading.get_ident():
+            if monotonic() < self._until and self._thread != threading.get_ident():
                 self._changed.wait(seconds)
                 return False
-            self._thread, self._started = threading.get_ident(), time.monotonic()
+            self._thread, self._started = threading.get_ident(), monotonic()
             self._until = self._started + _TURN_SECONDS
             return True
 
@@ -38,7 +38,7 @@ class Handshakes:
     def end_slow_turn(self) -> None:
         """Call this when a request is overdue. The handshake ahead of it may be with a node that hangs."""
         with self._changed:
-            if time.monotonic() - self._started >= SLOW_SECONDS:
+            if monotonic() - self._started >= SLOW_SECONDS:
                 self._until = 0
                 self._changed.notify_all()
 

@@ -7,7 +7,6 @@ import contextvars
 import functools
 import sys
 import threading
-import time
 import warnings
 import weakref
 from types import FrameType
@@ -15,7 +14,7 @@ from typing import TYPE_CHECKING, Any, Callable, Literal, NamedTuple, Protocol, 
 
 from ._acquire import Grant
 from ._arguments import Target, normalize, resource_name, trim
-from ._clock import now
+from ._clock import monotonic, now
 from ._concurrency import AwaitableEvent
 from ._errors import Json, expect_success, lost_error
 from ._events import CallEvent, Hooks, LockEvent, call_hook, emit
@@ -336,7 +335,7 @@ class Hold:
         ]
         if not grant.claim.is_own:
             self._permits_owner = None
-        self._waited, self._granted_at = waited, time.monotonic()
+        self._waited, self._granted_at = waited, monotonic()
         self._grant, self._why = grant, None
         loss = grant.session.deliver(grant.claim, grant.max_hold_until, self._lose)
         if loss is not None:
@@ -403,7 +402,7 @@ class Hold:
     def _report_call(self, outcome: str) -> None:
         started, self._call_started, hook = self._call_started, None, self._state.hooks.on_call
         if started is not None and hook is not None:
-            call_hook("on_call", hook, CallEvent(self.name, outcome, time.monotonic() - started))
+            call_hook("on_call", hook, CallEvent(self.name, outcome, monotonic() - started))
 
     def _report_end(self, loss: Loss | None, is_background: bool = False) -> None:
         try:
@@ -411,7 +410,7 @@ class Hold:
         except IndexError:
             return
         kind: Literal["released", "lost"] = "released" if loss is None else "lost"
-        held, reason = time.monotonic() - self._granted_at, None if loss is None else loss.message
+        held, reason = monotonic() - self._granted_at, None if loss is None else loss.message
         event = LockEvent(kind, self.name, self.fence, self._waited, held, reason)
         context.run(emit, self._state.hooks.on_lock, event, is_background)
 

@@ -15,12 +15,11 @@ import selectors
 import socket
 import ssl
 import threading
-import time
 import urllib.parse
 import weakref
 from typing import Callable, NamedTuple, TypeVar
 
-from ._clock import now
+from ._clock import monotonic, now
 from ._concurrency import SLICE_SECONDS, Tick
 from ._fork import PerProcess
 from ._handshakes import Handshakes
@@ -231,7 +230,7 @@ class _Connection:
             reraise_if_from_handler(error)
             raise NotHttp(str(error)) from None
         self.is_reusable &= not self._buffer  # Surplus bytes must not become the next response.
-        self.used_at, self._tick, self._next_slice = time.monotonic(), _never, None
+        self.used_at, self._tick, self._next_slice = monotonic(), _never, None
         return response
 
     def _open(self, request: Request) -> None:
@@ -241,7 +240,7 @@ class _Connection:
             self._peer, is_last = Peer(host, port, address[0]), i == len(found)
             if request.on_peer:  # The resend of an overdue try must not dial this address too.
                 request.on_peer(self._peer)
-            deadline = math.inf if is_last else time.monotonic() + _ADDRESS_SECONDS
+            deadline = math.inf if is_last else monotonic() + _ADDRESS_SECONDS
             try:
                 stream = self._connect(family, address, deadline)
                 break
@@ -276,7 +275,7 @@ class _Connection:
                     if (waited := waited + SLICE_SECONDS) >= SLOW_SECONDS:
                         self._on_unreached()
                     self._tick()
-                    if time.monotonic() >= deadline:
+                    if monotonic() >= deadline:
                         raise socket.timeout
             code = stream.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR)
         if code != 0:
@@ -290,13 +289,13 @@ class _Connection:
         while True:
             if seconds != stream.gettimeout():  # Setting it gives up the GIL.
                 stream.settimeout(seconds)
-            due = time.monotonic() + seconds
+            due = monotonic() + seconds
             try:
                 return operation()
             except socket.timeout as error:
                 reraise_if_from_handler(error)
             # After a stall, the response has probably arrived, and a tick would blame the node.
-            if not may_skip_tick or time.monotonic() < due + STALL_SECONDS:
+            if not may_skip_tick or monotonic() < due + STALL_SECONDS:
                 self._tick()
                 seconds = SLICE_SECONDS if self._next_slice is None else self._next_slice()
             may_skip_tick = False

@@ -8,6 +8,7 @@ import threading
 import time
 from typing import Callable
 
+from ._clock import monotonic
 from ._concurrency import start_thread
 from ._endpoints import Endpoints
 from ._errors import HoldfastError, Unavailable
@@ -52,14 +53,14 @@ class Identity:
 
         A node of the `reported` cluster has listed the `members`, and `vouched` for those that need no query.
         """
-        cluster, survey, given, begun = self.cluster, Survey(), self._endpoints.given, time.monotonic()
+        cluster, survey, given, begun = self.cluster, Survey(), self._endpoints.given, monotonic()
         for each in given:
             if reported and each in vouched:
                 self._record(survey, each, reported)
         queries = self._survey(survey, [each for each in given if each not in survey.ids])
         if not set(given).issubset(members):
             for thread in queries.values():
-                thread.join(max(0, begun + _CHECK_SECONDS - time.monotonic()))
+                thread.join(max(0, begun + _CHECK_SECONDS - monotonic()))
         while self.cluster is cluster:
             ids = dict(survey.ids)
             if self._mismatch is not None:
@@ -69,7 +70,7 @@ class Identity:
             if has_majority(given, silent):
                 cluster.is_confirmed = True
                 return
-            if time.monotonic() >= begun + timeout:
+            if monotonic() >= begun + timeout:
                 raise Unavailable(
                     "unavailable",
                     f"too few endpoints responded to identify the cluster; no response from "
@@ -88,7 +89,7 @@ class Identity:
             raise HoldfastError("two-clusters", text)
 
     def maybe_survey(self) -> None:
-        if time.monotonic() >= self._surveying_until:
+        if monotonic() >= self._surveying_until:
             with contextlib.suppress(RuntimeError):  # The interpreter is exiting, or is out of threads.
                 self._survey(Survey(), self._endpoints.given)
 
@@ -111,7 +112,7 @@ class Identity:
                 self._surveying_until = 0
 
         if origins:
-            self._surveying_until = time.monotonic() + _SURVEY_SECONDS_MAX
+            self._surveying_until = monotonic() + _SURVEY_SECONDS_MAX
         return {each: start_thread(functools.partial(query, each), "check") for each in origins}
 
     def _record(self, survey: Survey, origin: str, reported: str) -> bool:

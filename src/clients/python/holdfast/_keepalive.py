@@ -11,12 +11,12 @@ import contextlib
 import math
 import socket
 import threading
-import time
 from typing import Callable
 
 from ._addresses import OVERDUE_SECONDS_MAX, Address, Try
 from ._call import Call, Routing
 from ._classify import Reply, Unusable, Verdict
+from ._clock import monotonic
 from ._concurrency import start_thread
 from ._endpoints import explain_failure, origin_of
 from ._errors import HoldfastError, Unavailable
@@ -45,7 +45,7 @@ class KeepAliveCall:
         self._routing, self._cluster, self._stop, self._on_failure = routing, cluster, stop, on_failure
         self._request = request._replace(next_slice=self._next_slice)
         self._tried: list[Address] = []
-        self._begun = time.monotonic()
+        self._begun = monotonic()
         self._first_wake = math.inf  # When the first hedge's first wait ended.
         self._end = self._begun + lease_left
         self._hedge_at = self._begun + hedge_seconds(lease_left)
@@ -58,7 +58,7 @@ class KeepAliveCall:
     @property
     def was_stalled(self) -> bool:
         """Whether this process was slow, rather than the node. The first wait lasts at most one slice."""
-        return min(self._first_wake, time.monotonic()) - self._begun > STALL_SECONDS
+        return min(self._first_wake, monotonic()) - self._begun > STALL_SECONDS
 
     def run(self) -> tuple[Try | None, Reply]:
         try:
@@ -66,17 +66,17 @@ class KeepAliveCall:
                 own = self._own
                 self._retry(own)
                 while self._own is own and not self._is_over():  # It was replaced.
-                    self._sleep(own, self._hedge_at - time.monotonic())
+                    self._sleep(own, self._hedge_at - monotonic())
         finally:
             self._done.set()
             for hedge in self._hedges:
-                hedge.abandon_at = time.monotonic() + OVERDUE_SECONDS_MAX
+                hedge.abandon_at = monotonic() + OVERDUE_SECONDS_MAX
         if not self._replies:
             raise Unavailable("unavailable", "no node renewed the session")
         return self._replies[0]
 
     def _maybe_hedge(self) -> None:
-        now, ages = time.monotonic(), []
+        now, ages = monotonic(), []
         self._first_wake = min(self._first_wake, now)
         if now < self._hedge_at or self._is_over():
             return
@@ -118,23 +118,23 @@ class KeepAliveCall:
 
     def _next_slice(self) -> float:
         """A hedge is replaced only when the next is due, so it checks just after that."""
-        until_hedge = math.inf if self._done.is_set() else max(0, self._hedge_at - time.monotonic())
+        until_hedge = math.inf if self._done.is_set() else max(0, self._hedge_at - monotonic())
         if len(self._hedges) > 1 and not self._done.is_set():  # Another hedge's response must count in time.
             until_hedge = min(until_hedge, max(0, self._left()) / 20)
         return min(until_hedge + _REPLACED_CHECK_SECONDS, _STOP_CHECK_SECONDS)
 
     def _left(self) -> float:
-        return self._end - time.monotonic()
+        return self._end - monotonic()
 
     def _is_over(self) -> bool:
         return self._done.is_set() or self._stop() or self._left() <= 0
 
     def _sleep(self, hedge: _Hedge, seconds: float) -> None:
-        until = time.monotonic() + seconds
+        until = monotonic() + seconds
         while not self._is_over():
             if hedge is self._own:
                 self._maybe_hedge()
-            if (left := until - time.monotonic()) <= 0:
+            if (left := until - monotonic()) <= 0:
                 return
             self._done.wait(min(left, self._next_slice()))
 
@@ -154,7 +154,7 @@ class _Hedge(Call):
         failure: str | None = "no response"
         try:
             reply = self._routing.transport.exchange(self.attempt, self._cluster, left, self._tick)
-            call._responded_at, failure = time.monotonic(), _describe_failure(reply)
+            call._responded_at, failure = monotonic(), _describe_failure(reply)
             return reply
         except (Abandoned, socket.timeout):
             raise
@@ -162,7 +162,7 @@ class _Hedge(Call):
             reraise_if_from_handler(error)
             failure = explain_failure(url, error)[0]
             if isinstance(error, Unusable):
-                call._responded_at = time.monotonic()
+                call._responded_at = monotonic()
             raise OSError(failure) from error
         finally:
             self.pending = None
@@ -174,7 +174,7 @@ class _Hedge(Call):
         if is_own and self.pending:
             call._maybe_hedge()
         # The caller needs its thread back. On another thread, a try that has lost may finish.
-        if (call._done.is_set() and (is_own or not self.pending)) or time.monotonic() >= self.abandon_at:
+        if (call._done.is_set() and (is_own or not self.pending)) or monotonic() >= self.abandon_at:
             raise Abandoned
         super()._tick()
 

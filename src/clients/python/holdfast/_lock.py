@@ -7,13 +7,13 @@ import functools
 import inspect
 import math
 import sys
-import time
 import uuid
 from types import FrameType
 from typing import TYPE_CHECKING, Any, Callable, Iterator, TypeVar, cast, overload
 
 from ._acquire import Acquisition, Pause
 from ._arguments import Duration, Limits, Target, seconds
+from ._clock import monotonic
 from ._concurrency import AwaitableEvent
 from ._errors import NotAcquired, Unavailable
 from ._events import FailedWait, Hooks, LockEvent, emit, emit_failed_wait, outcome_without_grant
@@ -260,7 +260,7 @@ class _Call:
         self, lock: Lock, pair: Pair | None, frame: FrameType | None, limits: Limits, places: Places
     ) -> None:
         self._lock, self._pair, self._hold = lock, pair, Hold(lock._state)
-        self._started, self._has_waited = time.monotonic(), False
+        self._started, self._has_waited = monotonic(), False
         self.is_past_deadline = False
         hold, caller, target = self._hold, current_caller(), lock._state.target
         if not target.is_campaign:
@@ -322,7 +322,7 @@ class _Call:
 
     def time_left(self, most: float | None = None) -> float | None:
         """Shortens a wait to the call's deadline. Raises the call's error if that has passed."""
-        left = self.acquisition.gives_up_at - time.monotonic()
+        left = self.acquisition.gives_up_at - monotonic()
         if left > 0:
             return most if left == math.inf else min(left, left if most is None else most)
         self.is_past_deadline, name = True, self._lock.name
@@ -331,7 +331,7 @@ class _Call:
         raise Unavailable("unavailable", f"no node served the acquire of {name} within its deadline")
 
     def report(self, pause: Pause) -> None:
-        if not self._has_waited and not pause.is_for_place:
+        if not self._has_waited and not pause.is_in_client:
             self._has_waited = True
             emit(
                 self._lock._state.hooks.on_lock,
@@ -347,7 +347,7 @@ class _Call:
         self._hold._reporter = self.acquisition.reporter
         if self._pair is not None:
             self._hold._begin_block(self._pair, self._frame)
-        self._hold._begin(self.acquisition.grant, time.monotonic() - self._started)
+        self._hold._begin(self.acquisition.grant, monotonic() - self._started)
         if self._pair is not None:
             self._pair.hold, self._hold._blocks = self._hold, 1
         else:
@@ -367,7 +367,7 @@ class _Call:
         if hold._owner is not None and not needs_release:
             hold._owner.remove(hold)
         if self._has_waited and not hold.fence:
-            failure = FailedWait(hold.name, time.monotonic() - self._started, error)
+            failure = FailedWait(hold.name, monotonic() - self._started, error)
             emit_failed_wait(self._lock._state.hooks, failure)
         hold._report_call(outcome_without_grant(error))
         return needs_release

@@ -7,12 +7,12 @@ import json
 import math
 import os
 import queue
-import time
 from typing import Any, Callable, Iterable
 
 from ._backoff import DEFAULT_TIMEOUT_SECONDS
 from ._call import Call, Routing
 from ._classify import Reply
+from ._clock import monotonic
 from ._concurrency import submitted_at
 from ._credentials import Credentials
 from ._discovery import DISCOVERY, Discovery
@@ -147,9 +147,9 @@ class Nodes:
             reply = call.run() if is_exempt else _run_with_permit(call, permits, seconds)
         except HoldfastError as error:
             if error.code == "unavailable" and seconds == self._timeout and self._served_at == served_at:
-                self._outage = time.monotonic(), str(error)
+                self._outage = monotonic(), str(error)
             raise
-        self._outage, self._served_at = None, time.monotonic()
+        self._outage, self._served_at = None, monotonic()
         if reply.status >= 300:
             return "", reply
         routing.discovery.maintain(call.attempt, reply)

@@ -16,6 +16,7 @@ from typing import Generic, TypeVar
 
 from ._arguments import Duration, Target, check_type, milliseconds, resource_name, without_none
 from ._attempt import Attempt
+from ._clock import monotonic
 from ._concurrency import submitted_at
 from ._errors import HoldfastError, Json, NotRecorded, expect_success, rejection_error
 from ._events import outcome_without_grant
@@ -115,14 +116,14 @@ class Job(Attempt):
         return not self._is_skipped
 
     def _start_when_supported(self) -> Json:
-        until = time.monotonic() + _VERSION_SECONDS
+        until = monotonic() + _VERSION_SECONDS
         while True:
             self.hold.check()  # A cancelled task may have left the block already.
             status, view = self._start(self._fields)
             self.hold.check()
             if status == 200:
                 return view
-            if view.get("reason") != "version" or time.monotonic() >= until:
+            if view.get("reason") != "version" or monotonic() >= until:
                 raise rejection_error(view, self.hold.name)
             self.hold.lost.wait(_RETRY_SECONDS)
 

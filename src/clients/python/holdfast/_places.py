@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import math
 import threading
-import time
 
 from ._call_queue import CallQueue, QueuedCall
+from ._clock import monotonic
 from ._concurrency import AwaitableEvent
 
 
@@ -18,8 +18,8 @@ class Places:
 
     def hand_out(self) -> None:
         """The caller holds the mutex."""
-        while (place := self.queue.next(time.monotonic())) is not None:
-            place.taken_at = time.monotonic()
+        while (place := self.queue.next(monotonic())) is not None:
+            place.taken_at = monotonic()
             place.stalled = place.taken_at - max(place.queued_at, self.served_at)
             if place.taken is not None:
                 place.taken.set()
@@ -39,7 +39,7 @@ class Place(QueuedCall):
         """Returns None if a place was free, and otherwise an event to wait for."""
         places = self._places
         with places.mutex:
-            self.queued_at, self.taken = time.monotonic(), None
+            self.queued_at, self.taken = monotonic(), None
             places.queue.add(self)
             places.hand_out()
             if self not in places.queue.taken:
@@ -54,13 +54,13 @@ class Place(QueuedCall):
     def record_give_up(self) -> None:
         """Leaves the queue. A place that is taken stays so until `free`."""
         with self._places.mutex:
-            self._places.queue.record_give_up(self, time.monotonic())
+            self._places.queue.record_give_up(self, monotonic())
 
     def free(self, is_served: bool) -> None:
         places = self._places
         with places.mutex:
             if is_served:
-                places.served_at = time.monotonic()
+                places.served_at = monotonic()
                 places.queue.record_response(places.served_at - self.taken_at)
             places.queue.free(self)
             places.hand_out()

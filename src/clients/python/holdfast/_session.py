@@ -19,7 +19,7 @@ from typing import Callable
 from ._acknowledgment import next_seen
 from ._arguments import named_session_id
 from ._claims import Claim, ClaimPoller
-from ._clock import now
+from ._clock import monotonic, now
 from ._concurrency import start_thread
 from ._errors import HoldfastError, Json, expect_success, rejection_error
 from ._events import StateReporter
@@ -76,6 +76,7 @@ class Session:
         sent, view = self._open(nodes, fields)
         self.ref, self.ttl_ms = view["sessionRef"], view.get("ttlMs")
         self.lease = lease_of(sent, view)
+        self.opened_at = monotonic()
         self._history = RenewalHistory(sent)
         self.poller = ClaimPoller(self.nodes, self.id, view["revision"], self.end)
         _sessions.get().add(self)

@@ -10,6 +10,7 @@ import time
 from typing import Callable
 
 from ._arguments import trim
+from ._clock import monotonic
 from ._hold import Hold, registry
 from ._runtime import Lifecycle
 
@@ -19,7 +20,7 @@ _DEFAULT_GRACE_SECONDS = 15.0
 
 def deadlines_after(seconds: float | None) -> tuple[float, float]:
     """Returns the times at which half of a shutdown's timeout, and all of it, will have passed."""
-    start = time.monotonic()
+    start = monotonic()
     if seconds is None or seconds == math.inf:  # Terms must still stop: a job may be waiting for that.
         return start + _DEFAULT_GRACE_SECONDS, math.inf
     return start + seconds / 2, start + seconds
@@ -43,7 +44,7 @@ def stop_waits_and_terms(holds: list[Hold], halfway: float) -> None:
         if interrupt is not None:
             if not any(each._blocks > 0 for each in hold._enclosing):
                 interrupt()
-        elif hold._state.target.is_campaign and (not hold._jobs or time.monotonic() >= halfway):
+        elif hold._state.target.is_campaign and (not hold._jobs or monotonic() >= halfway):
             stop_term(hold)
 
 
@@ -63,7 +64,7 @@ def is_needed_by_work(own: list[Hold], holds: list[Hold]) -> bool:
 def wait_until(condition: Callable[[], bool], deadline: float) -> bool:
     """Returns false if the deadline comes first."""
     while not condition():
-        if time.monotonic() >= deadline:
+        if monotonic() >= deadline:
             return False
         time.sleep(_POLL_SECONDS)
     return True

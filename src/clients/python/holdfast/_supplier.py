@@ -13,6 +13,7 @@ import threading
 import time
 from typing import Callable
 
+from ._clock import monotonic
 from ._concurrency import Tick, start_thread, wait_in_slices
 from ._errors import HoldfastError, Unavailable
 from ._events import warn_in_background
@@ -26,7 +27,7 @@ _EXPIRED_PAUSE_SECONDS = 5.0
 class _Call:
     def __init__(self, number: int) -> None:
         self.number = number
-        self.deadline = time.monotonic() + _CALL_SECONDS_MAX  # Until then, concurrent callers share it.
+        self.deadline = monotonic() + _CALL_SECONDS_MAX  # Until then, concurrent callers share it.
         self.done = threading.Event()
         self.error: BaseException | None = None
 
@@ -50,7 +51,7 @@ class Supplier:
         call = self._start(stale)
         if call is None:
             return
-        seconds = min(timeout, call.deadline - time.monotonic())
+        seconds = min(timeout, call.deadline - monotonic())
         if not wait_in_slices(call.done, seconds, tick or (lambda: None)):
             call.deadline = 0
             if not self.token:
@@ -64,7 +65,7 @@ class Supplier:
             last = self._last
             if self.token != stale:
                 return None
-            if last is not None and not last.done.is_set() and time.monotonic() < last.deadline:
+            if last is not None and not last.done.is_set() and monotonic() < last.deadline:
                 return last
             call = self._last = _Call(next(self._numbers))
         try:

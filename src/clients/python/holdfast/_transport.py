@@ -14,6 +14,7 @@ import time
 from ._address_table import AddressTable
 from ._addresses import State, Try
 from ._classify import Reply, Unusable, Verdict, classify, has_prefix
+from ._clock import monotonic
 from ._concurrency import Tick
 from ._credentials import Credentials
 from ._endpoints import Endpoints, explain_failure, origin_of, without_prefix
@@ -53,7 +54,7 @@ class Transport:
 
         def tick() -> None:
             on_tick()
-            if time.monotonic() >= attempt.sent + timeout:
+            if monotonic() >= attempt.sent + timeout:
                 raise socket.timeout
 
         try:
@@ -67,7 +68,7 @@ class Transport:
             if isinstance(error, socket.timeout):
                 self.record_silence(attempt)
             else:
-                address.record_failure(State.FAILED, time.monotonic(), explain_failure(address.url, error)[0])
+                address.record_failure(State.FAILED, monotonic(), explain_failure(address.url, error)[0])
             raise
         finally:
             attempt.is_over = True
@@ -76,7 +77,7 @@ class Transport:
     def record_silence(self, attempt: Try) -> None:
         """The idle connections that have not worked since the try was sent may be dead too."""
         address = attempt.address
-        address.record_failure(State.SILENT, time.monotonic(), f"{address.url} did not respond in time")
+        address.record_failure(State.SILENT, monotonic(), f"{address.url} did not respond in time")
         self._avoid_node(attempt, attempt.sent)
 
     def record_overdue(self, attempt: Try) -> None:
@@ -106,7 +107,7 @@ class Transport:
         if attempt.request.is_background or (
             ahead.is_discovery if self.table.is_quiet else ahead.is_background
         ):
-            while not others[0].is_over and (waited := time.monotonic() - attempt.sent) < seconds:
+            while not others[0].is_over and (waited := monotonic() - attempt.sent) < seconds:
                 time.sleep(min(0.001 + waited / 2, 0.1))
                 tick()
 
@@ -123,7 +124,7 @@ class Transport:
         return reply
 
     def _record_response(self, attempt: Try, reply: Reply) -> None:
-        address, request, now = attempt.address, attempt.request, time.monotonic()
+        address, request, now = attempt.address, attempt.request, monotonic()
         address.is_trusted, address.node = True, reply.headers["holdfast-node"]
         is_final, is_view = reply.verdict is Verdict.FINAL, bool(reply.body.get("members"))
         if reply.verdict is not Verdict.RETRYABLE:
@@ -155,7 +156,7 @@ class Transport:
     def _adopt_members(self, view: Json) -> None:
         index = view.get("configuration", {}).get("index", 0)
         if index >= self.configuration_index:
-            self.configuration_index, self.discover_at = index, time.monotonic() + _DISCOVERY_SECONDS
+            self.configuration_index, self.discover_at = index, monotonic() + _DISCOVERY_SECONDS
             self.endpoints.adopt(view["members"])
             self._list_members()
             advertised = [origin_of(each.get("http", "")) for each in view["members"]]

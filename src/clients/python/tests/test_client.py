@@ -523,7 +523,7 @@ def test_fencing():
 
 def test_clock_under_thread_switches():
     """does not mistake a thread switch between two clock readings for a clock jump"""
-    wall, calls = time.time, itertools.count()
+    wall, calls = _clock._wall, itertools.count()
 
     def interrupted():
         if next(calls) % 3 == 0:
@@ -531,7 +531,7 @@ def test_clock_under_thread_switches():
         return wall()
 
     missed = _clock._offsets[1]
-    time.time = interrupted
+    _clock._wall = interrupted
     for _ in range(9):
         _clock.now()
     assert _clock._offsets[1] == missed
@@ -799,6 +799,26 @@ async def test_repeated_cancellation_of_a_leader():
     while campaign.cancel():
         await asyncio.sleep(0.001)
     assert campaign.cancelled() and steps.count("cleanup") == 3, steps
+
+
+def test_mocked_time():
+    """keeps its lease and its timeouts while a test tool replaces the clocks of `time`"""
+    with h.lock(A) as hold:
+        time.time, time.monotonic = lambda: 4e9, lambda: 0.0
+        hold.check()
+        with socket.create_server(("127.0.0.1", 0)) as silent, raises(HoldfastError, "unavailable"):
+            Holdfast(f"127.0.0.1:{silent.getsockname()[1]}", timeout=0.2).lock(B).acquire()
+
+
+def test_sessions_that_end_at_once():
+    """backs off and then fails if the clock ends every new session"""
+    client, paths, readings = Holdfast(timeout=2), [], itertools.count()
+    request = client._nodes.request
+    client._nodes.request = lambda *args, **options: paths.append(args[1]) or request(*args, **options)
+    _clock._wall = lambda: 3600.0 * next(readings)
+    with raises(HoldfastError, "clock"):
+        client.lock(A).acquire()
+    assert paths.count("/v1/sessions") < 30, paths
 
 
 if __name__ == "__main__":
