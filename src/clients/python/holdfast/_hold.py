@@ -34,6 +34,10 @@ F = TypeVar("F", bound=Callable[..., Any])
 _entered: contextvars.ContextVar[tuple[weakref.ref[Hold], ...]] = contextvars.ContextVar(
     "holdfast_entered", default=()
 )
+# The holds whose `wrap` the caller may be in, each with the frame of that call.
+wrapped: contextvars.ContextVar[tuple[tuple[weakref.ref[Hold], object], ...]] = contextvars.ContextVar(
+    "holdfast_wrapped", default=()
+)
 
 
 def enclosing_blocks(lifecycle: Lifecycle | None = None) -> list[Hold]:
@@ -114,15 +118,18 @@ class Hold:
     def wrap(self, function: F) -> F:
         """Returns a function that counts as nested in this hold's block, on whichever thread it runs.
 
-        A shutdown still serves its calls: `pool.map(hold.wrap(process), items)`.
+        A shutdown still serves its calls: `pool.map(hold.wrap(process), items)`. A wait for a lock that
+        the block holds raises NotAcquired.
         """
 
         @functools.wraps(function)
         def nested(*args: Any, **kwargs: Any) -> Any:
             token = _entered.set((*_entered.get(), weakref.ref(self)))
+            call = wrapped.set((*wrapped.get(), (weakref.ref(self), identify(sys._getframe()))))
             try:
                 return function(*args, **kwargs)
             finally:
+                wrapped.reset(call)
                 _entered.reset(token)
 
         return cast(F, nested)

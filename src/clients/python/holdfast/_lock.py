@@ -16,11 +16,11 @@ from ._arguments import Duration, Limits, Target, seconds
 from ._clock import monotonic
 from ._concurrency import AwaitableEvent
 from ._errors import NotAcquired, Unavailable
-from ._events import FailedWait, Hooks, LockEvent, emit, emit_failed_wait, outcome_without_grant
+from ._events import FailedWait, Hooks, LockEvent, emit, emit_failed_wait, outcome_without_grant, warn_visibly
 from ._fork import PerProcess
-from ._hold import Hold, LockState, enclosing_blocks, registry
+from ._hold import Hold, LockState, enclosing_blocks, registry, wrapped
 from ._loss import NOT_ACQUIRED
-from ._owners import Caller, choose_owner, current_caller, named_owner, stack_of
+from ._owners import Caller, awaits_current_task, choose_owner, current_caller, named_owner, stack_of
 from ._pairing import Pair, PairedExit, pair_for
 from ._places import Places
 from ._runtime import Runtime, closed_error
@@ -268,11 +268,11 @@ class _Call:
         if pair is None and target.overdue_after_ms is not None:
             raise TypeError("overdue_after needs a `with` block, because release() reports no outcome")
         enclosing, owner = registry.get().of(caller), None
-        if lock._holder is None and limits.wait != 0:
-            _check_not_nested(hold, enclosing)
         self._frame = frame
         runtime = self._runtime = hold._runtime = lock._state.runtime.get()
         blocks = [] if target.is_campaign else enclosing_blocks(runtime.lifecycle)
+        if lock._holder is None and limits.wait != 0:
+            _check_not_nested(hold, enclosing + blocks)
         outer = _sharer_among(blocks, target) if lock._holder is None else None
         # Calls inside a hold that adds nothing to the outer one keep its owner, so their cycles are detected.
         is_covered = outer is not None and len(target.shared_locks & outer._state.target.shared_locks) == len(
@@ -333,10 +333,21 @@ class _Call:
     def report(self, pause: Pause) -> None:
         if not self._has_waited and not pause.is_in_client:
             self._has_waited = True
+            self._maybe_warn_of_inherited_hold()
             emit(
                 self._lock._state.hooks.on_lock,
                 LockEvent("waiting", self._lock.name, blocked_by=pause.blocked_by),
             )
+
+    def _maybe_warn_of_inherited_hold(self) -> None:
+        """Only the application knows whether the block that started this task also waits for it."""
+        hold = self._hold
+        if self._lock._holder is not None or self._runtime.has_warned_of_inherited_hold:
+            return
+        if hold._caller and hold._caller.task and any(_is_in_the_way(each, hold) for each in hold._enclosing):
+            self._runtime.has_warned_of_inherited_hold = True
+            text = f"a task waits for {hold.name}, which is held by the block that started the task"
+            warn_visibly(f"{text}. If that block waits for the task, they deadlock: pass the hold instead")
 
     def complete(self) -> Hold:
         try:
@@ -399,14 +410,26 @@ def _has_other_task(caller: Caller) -> bool:
     )
 
 
+def _is_waiting_for_caller(hold: Hold) -> bool:
+    """Whether the hold's `with` statement cannot end while the caller waits."""
+    owner = hold._caller
+    if owner == current_caller():
+        return hold._frame in stack_of(sys._getframe())
+    return owner is not None and awaits_current_task(owner.task, hold._frame)
+
+
+def _is_wrapping_caller(hold: Hold) -> bool:
+    return any(each() is hold and frame in stack_of(sys._getframe()) for each, frame in wrapped.get())
+
+
+def _is_in_the_way(hold: Hold, wanted: Hold) -> bool:
+    held, state = hold._state, wanted._state
+    return held.runtime is state.runtime and held.target.conflicts_with(state.target) and hold._loss() is None
+
+
 def _check_not_nested(wanted: Hold, enclosing: list[Hold]) -> None:
-    """A `with` statement on the caller's own stack cannot end while the caller waits."""
-    state = wanted._state
     for hold in enclosing:
-        is_in_the_way = hold._state.runtime is state.runtime and hold._state.target.conflicts_with(
-            state.target
-        )
-        if is_in_the_way and hold._frame in stack_of(sys._getframe()) and hold._loss() is None:
-            text = f"{state.target.name} was not acquired: an enclosing `with` block holds it"
+        if _is_in_the_way(hold, wanted) and (_is_waiting_for_caller(hold) or _is_wrapping_caller(hold)):
             wanted._report_call("not-acquired")
+            text = f"{wanted.name} was not acquired: an enclosing `with` block holds it"
             raise NotAcquired("deadlock", text)

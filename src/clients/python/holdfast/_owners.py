@@ -97,5 +97,25 @@ def stack_of(frame: FrameType | None) -> set[object]:
     return stack
 
 
+def awaits_current_task(task: asyncio.Task[Any] | None, frame: object) -> bool:
+    """Whether `task` is suspended in that frame until the current task ends, directly or through `gather`.
+
+    asyncio has no public way to tell. If its private attributes change, the result is false.
+    """
+    current = current_caller().task
+    if task is None or current is None:
+        return False
+    coroutine: Any = task.get_coro()
+    while (each := getattr(coroutine, "cr_frame", None)) is not None and identify(each) != frame:
+        coroutine = coroutine.cr_await
+    pending: list[object] = [] if each is None else [task]
+    seen = {id(None)}
+    while pending and (future := pending.pop()) is not current:
+        if id(future) not in seen:
+            seen.add(id(future))
+            pending += [getattr(future, "_fut_waiter", None), *getattr(future, "_children", ())]
+    return each is not None and future is current
+
+
 def identify(frame: FrameType) -> object:
     return id(frame), id(frame.f_code)

@@ -56,6 +56,7 @@ class Runtime:
         self.blocks: dict[object, Caller] = {}  # The holds that a `with` block is using.
         self.releasing: dict[object, Caller] = {}  # The releases that are in flight.
         self.reporting: set[object] = set()  # The holds that report an outcome before the session is closed.
+        self.has_warned_of_inherited_hold = False
         self._nodes, self._fields, self._name, self._closed = nodes, fields, name, lifecycle.closed
         self._mutex = threading.RLock()  # A signal handler may call `close`.
         self._states = StateReporter(on_state)

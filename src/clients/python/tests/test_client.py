@@ -67,6 +67,7 @@ def test_connections():
 async def test_many_waiters():
     """serves 1,000 waiting tasks with a bounded number of threads and sockets"""
     resource.setrlimit(resource.RLIMIT_NOFILE, (64, 64))
+    logging.root.addHandler(logging.NullHandler())  # The block starts its own waiters, which logs a warning.
 
     async def read():
         async with h.lock(A, shared=True) as hold:

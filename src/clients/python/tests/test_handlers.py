@@ -2,11 +2,13 @@
 
 import asyncio
 import contextlib
+import io
+import logging
 import pickle
 import socket
 import time
 
-from scenario import A, B, h, other, raises, run_named_test, spawn, until, view, wait_for_queue
+from scenario import A, B, h, other, raises, run_named_test, spawn, until, until_async, view, wait_for_queue
 
 from holdfast import Holdfast, HoldfastError, NotAcquired, Unavailable, _http, name_of
 
@@ -154,6 +156,42 @@ async def test_long_queue_of_try_locks():
 
     _http.Pool.send = send_slowly
     await asyncio.gather(*(client.lock(f"{A}/{number}", wait=0).acquire_async() for number in range(480)))
+
+
+async def test_waiting_for_the_enclosing_lock():
+    """rejects a wrapped function or an awaited task that waits for its block's lock"""
+
+    async def helper():
+        async with h.lock(A, wait=5):
+            pass
+
+    async def gather_helpers():
+        await asyncio.gather(asyncio.sleep(0), helper())
+
+    async with h.lock(A) as hold:
+        late = hold.wrap(read)
+        with raises(NotAcquired, "deadlock"):
+            spawn(hold.wrap(read), 5).result()
+        for call in (helper, gather_helpers):
+            with raises(NotAcquired, "deadlock"):
+                await asyncio.create_task(call())
+    assert late()
+
+
+async def test_task_that_outlives_its_block():
+    """lets a task wait for the lock of the block that started it, and warns once"""
+    log = io.StringIO()
+    logging.getLogger("holdfast").addHandler(logging.StreamHandler(log))
+
+    async def helper():
+        async with h.lock(A):
+            return True
+
+    async with h.lock(A):
+        tasks = [asyncio.ensure_future(helper()) for _ in range(2)]
+        await until_async(lambda: view(A)["queueLength"] == 2 and log.getvalue())
+    assert await asyncio.gather(*tasks) == [True, True]
+    assert log.getvalue().count("the block that started the task") == 1
 
 
 if __name__ == "__main__":
