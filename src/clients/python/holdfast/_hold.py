@@ -87,6 +87,7 @@ class Hold:
         self._permits_owner: str | None = None  # For permits that one process of a named holder has.
         self._guard: Hold | None = None  # Another hold on which this one depends.
         self._dependent: Hold | None = None
+        self._origin: Hold | None = None  # The first of the enclosing holds that let this one skip the queue.
         self._reporter: Reporter | None = None
         self._writes: set[threading.Event] = set()  # One for each pending note write.
         self._outcome: Json | None = None

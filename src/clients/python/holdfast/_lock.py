@@ -280,6 +280,7 @@ class _Call:
         )
         if outer is not None:
             target = target._replace(fields={"beside": outer._claim, **target.fields})
+            hold._origin = outer._origin or outer
         if lock._holder is not None:
             # A wait inside a block that has its own permits uses their owner, because it keeps them.
             owner = next((each._permits_owner for each in enclosing if each._permits_owner), None)
@@ -396,10 +397,15 @@ def _suppressing_taken(is_wanted: bool) -> Iterator[None]:
 def _sharer_among(blocks: list[Hold], target: Target) -> Hold | None:
     """Returns an enclosing hold that shares one of the shared locks.
 
-    The new claim must then not queue behind a writer, which is waiting for that hold.
+    The new claim must then not queue behind a writer, which is waiting for that hold. A hold that has
+    skipped the queue passes that on only while its origin lasts, or readers that start one another would
+    starve the writer. A call that the block waits for is exempt, because it would deadlock.
     """
     sharers = (each for each in reversed(blocks) if each._state.target.shared_locks & target.shared_locks)
-    return next((each for each in sharers if each._loss() is None), None)
+    for each in sharers:
+        if each._loss() is None and ((each._origin or each)._loss() is None or _is_waiting_for_caller(each)):
+            return each
+    return None
 
 
 def _has_other_task(caller: Caller) -> bool:

@@ -194,5 +194,29 @@ async def test_task_that_outlives_its_block():
     assert log.getvalue().count("the block that started the task") == 1
 
 
+async def test_readers_that_start_one_another():
+    """serves a writer although each reader starts the next one, and still grants their nested calls"""
+    tasks, writers = [], []
+
+    async def crawl(page):
+        async with h.lock(A, shared=True):
+            if page == 0:
+                writers.append(spawn(lambda: other.lock(A).acquire()))
+                wait_for_queue(A)
+            else:
+                await tasks[page - 1]
+                assert read(wait=0)
+            if page < 2:
+                tasks.append(asyncio.ensure_future(crawl(page + 1)))
+                await until_async(lambda: len(view(A)["holders"]) + view(A)["queueLength"] == 3)
+
+    tasks.append(asyncio.ensure_future(crawl(0)))
+    await tasks[0]
+    await tasks[1]
+    assert view(A)["queueLength"] > 0 and not tasks[2].done()
+    writers[0].result().release()
+    await tasks[2]
+
+
 if __name__ == "__main__":
     run_named_test(globals())
