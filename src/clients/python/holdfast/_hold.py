@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import _thread
 import contextlib
 import contextvars
 import functools
@@ -22,7 +23,7 @@ from ._fork import PerProcess, detect_fork, inherited_reason
 from ._loss import CLOSED, NOT_ACQUIRED, RELEASED, Loss
 from ._outcomes import has_term_failed, outcome_of
 from ._owners import Caller, Owner, Registry, current_caller, identify
-from ._pairing import Pair, PairedExit, pair_for
+from ._pairing import Block, Pair, PairedExit, pair_for
 from ._reporter import Reporter
 from ._reports import delivery_of
 from ._runtime import Lifecycle, Runtime
@@ -95,6 +96,7 @@ class Hold:
         self._waited = self._granted_at = 0.0
         self._is_left = False
         self._blocks = 0  # The `with` blocks that use the hold.
+        self._watches: dict[Block, weakref.ref[Pair]] = {}  # Until the exit no longer needs its caller.
         self._runtime: Runtime | None = None  # Set when the acquire starts.
         self._interrupt: Callable[[], None] | None = None  # Ends the acquire. None once that is over.
         self._enclosing: list[Hold] = []  # The blocks around the acquire, until that is over.
@@ -208,8 +210,31 @@ class Hold:
         with registry.get().mutex:
             self._blocks += 1
         if pair is not None:
-            pair.hold = self
+            self._bind(pair)
         return self
+
+    def _bind(self, pair: Pair) -> None:
+        """A signal handler's exception can interrupt an exit at any point, even before its first line."""
+        pair.hold = self
+        if pair.is_statement:  # An ExitStack may be dropped while its locks are in use.
+            self._watches[pair.block] = weakref.ref(pair, functools.partial(self._handle_drop, pair.block))
+
+    def _handle_drop(self, block: Block, _: object) -> None:
+        """May run in the middle of any code. Unlike `Thread.start`, this takes no mutex and does not wait."""
+        if not block.may_still_run and not sys.is_finalizing():
+            with contextlib.suppress(RuntimeError):  # No thread can be started.
+                _thread.start_new_thread(self._finish_exit, (block,))
+
+    def _finish_exit(self, block: Block) -> None:
+        """Repeats the steps of an interrupted exit, which are idempotent."""
+        if self._leave(block, BaseException) and self._grant is not None:
+            release = self._stop()
+            if release is None:
+                self._unregister()
+                release = Release(self, None, self._session.give_up(self._grant.claim, self._outcome), None)
+            release.send()
+            release.report(BaseException)
+        self._watches.pop(block, None)
 
     def _begin_block(self, pair: Pair, frame: FrameType | None) -> None:
         """Must precede the check for a loss, so that a concurrent `close` either waits or is noticed."""
@@ -220,13 +245,16 @@ class Hold:
         if self._frame is None and pair.is_statement and frame is not None:
             self._frame = identify(frame)
 
-    def _leave(self, error_type: object) -> bool:
+    def _leave(self, block: Block, error_type: object) -> bool:
         """Ends one `with` block. Returns true if no other one uses the hold."""
         outcome = self._outcome_after(error_type)
         with registry.get().mutex:
-            self._blocks = max(0, self._blocks - 1)
-            if self._blocks == 0:
-                self._outcome = outcome
+            if not block.is_left:
+                self._blocks, block.is_left = max(0, self._blocks - 1), True
+                if self._blocks == 0:
+                    self._outcome = outcome
+            if self._blocks > 0:
+                self._watches.pop(block, None)
             return self._blocks == 0
 
     def _record_error(self, error: object) -> None:
@@ -240,11 +268,12 @@ class Hold:
             return None
         return lambda: reporter.report_after_release(outcome)
 
-    def _exit(self, hold: Hold | None, error_type: object) -> None:
-        self._state.leave_block(hold or (None if self._is_left else self), error_type)
+    def _exit(self, pair: Pair, error_type: object) -> None:
+        self._state.leave_block(pair.hold or (None if self._is_left else self), pair.block, error_type)
 
-    async def _exit_async(self, hold: Hold | None, error_type: object) -> None:
-        await self._state.leave_block_async(hold or (None if self._is_left else self), error_type)
+    async def _exit_async(self, pair: Pair, error_type: object) -> None:
+        hold = pair.hold or (None if self._is_left else self)
+        await self._state.leave_block_async(hold, pair.block, error_type)
 
     if TYPE_CHECKING:
 
@@ -445,14 +474,14 @@ class LockState:
         self.unpaired_exits = 0
         self.is_guard = False  # A guard lock reports no outcome.
 
-    def leave_block(self, hold: Hold | None, error_type: object) -> None:
-        if hold is None or hold._leave(error_type):
+    def leave_block(self, hold: Hold | None, block: Block, error_type: object) -> None:
+        if hold is None or hold._leave(block, error_type):
             if report := None if hold is None else hold._late_report():
                 report()
             self.release(hold, error_type)
 
-    async def leave_block_async(self, hold: Hold | None, error_type: object) -> None:
-        if hold is None or hold._leave(error_type):
+    async def leave_block_async(self, hold: Hold | None, block: Block, error_type: object) -> None:
+        if hold is None or hold._leave(block, error_type):
             if report := None if hold is None else hold._late_report():
                 job = self.runtime.get().releasers.submit(report)
                 if error_type is not GeneratorExit:
@@ -463,6 +492,8 @@ class LockState:
         releases = self._stop(hold)
         try:
             _send_all(releases)
+            if hold is not None:
+                hold._watches.clear()
         except BaseException as error:
             _report_all(releases, type(error))
             raise
@@ -471,6 +502,8 @@ class LockState:
     async def release_async(self, hold: Hold | None, error_type: object) -> None:
         releases = self._stop(hold)
         job = self.runtime.get().releasers.submit(lambda: _send_all(releases))
+        if hold is not None:
+            hold._watches.clear()
         try:
             # A coroutine that is being finalized has no running task, and cannot await.
             if error_type is not GeneratorExit or current_caller().task is not None:
@@ -581,6 +614,7 @@ def _disown_holds(inherited: Registry[Hold]) -> None:
             state = hold._state
             hold._why, hold._owner, hold._permits_owner = hold._why or Loss(inherited_reason()), None, None
             hold._unreported.clear()
+            hold._watches.clear()
             # A thread that exists only in the parent may hold the mutex of an old event.
             hold.lost, state.lost, state.unpaired_exits = AwaitableEvent(), AwaitableEvent(), 0
             hold.lost.set()

@@ -233,11 +233,11 @@ class Lock:
                     await job.done.wait_async(_CANCEL_SECONDS)
             raise
 
-    def _exit_block(self, hold: Hold | None, error_type: object) -> None:
-        self._state.leave_block(hold, error_type)
+    def _exit_block(self, pair: Pair, error_type: object) -> None:
+        self._state.leave_block(pair.hold, pair.block, error_type)
 
-    async def _exit_block_async(self, hold: Hold | None, error_type: object) -> None:
-        await self._state.leave_block_async(hold, error_type)
+    async def _exit_block_async(self, pair: Pair, error_type: object) -> None:
+        await self._state.leave_block_async(pair.hold, pair.block, error_type)
 
     if TYPE_CHECKING:
 
@@ -361,7 +361,8 @@ class _Call:
             self._hold._begin_block(self._pair, self._frame)
         self._hold._begin(self.acquisition.grant, monotonic() - self._started)
         if self._pair is not None:
-            self._pair.hold, self._hold._blocks = self._hold, 1
+            self._hold._blocks = 1
+            self._hold._bind(self._pair)
         else:
             self._hold._report_call("acquired")
             with registry.get().mutex:
@@ -375,6 +376,7 @@ class _Call:
         needs_release = self.acquisition.cancel()
         hold = self._hold
         hold._why, hold._interrupt, hold._enclosing = hold._why or NOT_ACQUIRED, None, []
+        hold._watches.clear()
         hold._unregister()
         if hold._owner is not None and not needs_release:
             hold._owner.remove(hold)

@@ -822,5 +822,54 @@ def test_sessions_that_end_at_once():
     assert paths.count("/v1/sessions") < 30, paths
 
 
+def test_interrupted_exit():
+    """releases a hold whichever function call of its block's exit a signal handler interrupts"""
+
+    class Limit(BaseException):
+        pass
+
+    def is_interrupted_at(position):
+        calls = itertools.count()
+
+        def interrupt(frame, event, _):
+            if frame.f_globals.get("__package__") == "holdfast" and next(calls) == position:
+                raise Limit
+
+        try:
+            with client.lock(f"{A}/{position}"):
+                sys.settrace(interrupt)
+        except Limit:
+            return True
+        finally:
+            sys.settrace(None)
+        return False
+
+    client = Holdfast(ttl=600)
+    sys.unraisablehook = lambda _: None  # Some positions are in finalizers.
+    for position in itertools.takewhile(is_interrupted_at, itertools.count()):
+        until(lambda name=f"{A}/{position}": gc.collect(1) >= 0 and view(name)["state"] == "free")
+    assert position > 20 and client.shutdown(10)
+
+
+def test_cleanup_of_a_collected_generator():
+    """keeps the hold of a generator in a reference cycle until its cleanup has run"""
+    states = []
+
+    def generate(cycle):
+        with h.lock(A):
+            try:
+                yield
+            finally:
+                time.sleep(0.2)
+                states.append(view(A)["state"])
+
+    cycle = []
+    cycle.append(generate(cycle))
+    next(cycle[0])
+    del cycle
+    gc.collect()
+    assert states == ["held"] and view(A)["state"] == "free"
+
+
 if __name__ == "__main__":
     run_named_test(globals())
