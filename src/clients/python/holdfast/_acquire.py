@@ -1,18 +1,21 @@
 """The acquire protocol, written once for threads and for asyncio.
 
-An Acquisition advances in steps. A step sends requests and blocks, but never waits in a queue: it returns
-a Pause instead. A thread runs the steps itself. A task runs them on a worker and awaits each Pause, so a
-waiting task needs neither a thread nor a connection.
+An Acquisition advances in steps, on the caller's thread or task. A step never waits: it returns a Pause
+instead, so a waiting task needs neither a thread nor a connection. A rare step that does block is announced
+by the one before it, and runs on a worker if its caller must not block.
 """
 
 from __future__ import annotations
 
+import contextlib
+import copy
 import math
 import uuid
-from typing import Generator, NamedTuple, Optional, Tuple
+from typing import Generator, NamedTuple, Optional, Tuple, TypeVar, Union
 
 from ._arguments import Limits, Target, lock_path, resource_name, trim, without_none
 from ._backoff import backoff_seconds
+from ._batches import Operation
 from ._claims import POLL_SECONDS, Claim
 from ._clock import monotonic, now
 from ._concurrency import AwaitableEvent
@@ -48,10 +51,14 @@ _SCOPED_PREFIX = "run_"
 class Pause(NamedTuple):
     """Wait for the event, at most for `seconds`."""
 
-    event: AwaitableEvent
+    event: AwaitableEvent | Operation
     seconds: float | None
     blocked_by: tuple[Json, ...] = ()
     is_in_client: bool = False  # The wait is not for a holder.
+
+
+class Blocking:
+    """The next step may block."""
 
 
 class Grant(NamedTuple):
@@ -64,6 +71,8 @@ class Grant(NamedTuple):
 
 # When the request was sent, and the status and body of its response. None if the session ended first.
 _Outcome = Optional[Tuple[float, int, Json]]
+T = TypeVar("T")
+_Steps = Generator[Union[Pause, Blocking], None, T]
 
 
 class Acquisition:
@@ -75,7 +84,9 @@ class Acquisition:
         owner: str | None,
         is_own: bool,
         places: Places | None,
+        may_block: bool,
     ):
+        """`places` is None for a nested call. `may_block` is true on a thread."""
         self.grant: Grant | None = None
         self.reporter: Reporter | None = None
         if target.create_reporter is not None:
@@ -89,35 +100,36 @@ class Acquisition:
             end = min(end, max(wait_end, self._started + _FIRST_RESPONSE_SECONDS))
         # The cluster normally ends the wait by the call's deadline, and names the blocking claims.
         self._deadline, self.gives_up_at = min(wait_end, end), end + _GRACE_SECONDS
+        self._may_block = may_block and end == math.inf  # A request cannot be cut short.
+        self.workers = runtime.hold_workers if places is None else runtime.workers
         self._wait_max = _WAIT_SECONDS_MAX
         self._latest_since: int | None = None
         self._current: tuple[Session, Claim] | None = None  # The claim that may be queued or held.
         self._place = None if places is None else Place(places, end, is_try_lock)
         self._submission: Submission | None = None  # Of the current claim, unless that was adopted.
-        self._is_cancelled = self._is_stepping = False
+        self._operation: Operation | None = None  # The latest.
+        self._is_cancelled = False
         self._is_last_claim = False  # Whether the current claim waits until the deadline.
         self._short_lived: list[float] = []  # When the latest sessions ended, if each did so at once.
         self._steps = self._run()
 
-    def step(self) -> Pause | None:
+    def step(self) -> Pause | Blocking | None:
         """Returns None once `grant` is set. After any exception, the caller must call `cancel`."""
         try:
-            self._is_stepping = True
             return None if self._is_cancelled else next(self._steps, None)
         finally:
-            self._is_stepping = False
             if self._is_cancelled and self.cancel():  # The claim may be newer than the cancellation.
-                self.release()
+                self.withdraw()
 
     def cancel(self) -> bool:
-        """Gives up without blocking, even during a step. Returns true if `release` should follow."""
+        """Gives up without blocking, even during a step. Returns true if `withdraw` should follow."""
         self._is_cancelled = True
         submission, current = self._submission, self._current
         if submission is not None:
             submission.is_cancelled = True
         if self._place is not None:
             self._place.record_give_up()
-            if not self._is_stepping:  # Otherwise its try may be in flight, and the step ends with a cancel.
+            if self._operation is None or self._operation.is_over:  # Otherwise its end frees the place.
                 self._place.free(False)
         if current is not None and submission is not None and not submission.in_doubt:
             current[0].remove(current[1])
@@ -136,29 +148,30 @@ class Acquisition:
         if self._place is not None and self._place.taken is not None:
             self._place.taken.set()
 
-    def release(self) -> None:
-        """Releases the cancelled claim now, rather than after the next renewal."""
+    def withdraw(self) -> Operation | None:
+        """Starts to release the cancelled claim. Without a thread, that follows the next renewal."""
         current = self._current
         if current is not None:
-            response = current[0].release(current[1].id, _GIVE_UP_SECONDS)
-            if response is not None:
-                current[0].record_final(response[1])
+            with contextlib.suppress(RuntimeError):
+                return current[0].begin_release(current[1].id, lambda _: None, timeout=_GIVE_UP_SECONDS)
+        return None
 
     @property
     def _left(self) -> float:
         return max(0, self._deadline - monotonic())
 
-    def _run(self) -> Generator[Pause, None, None]:
+    def _run(self) -> _Steps[None]:
         yield from self._acquire()
         if self.grant is not None and self.reporter is not None:
+            yield Blocking()
             self.reporter.handle_grant(self.grant.session, self.grant.claim)
 
-    def _acquire(self) -> Generator[Pause, None, None]:
+    def _acquire(self) -> _Steps[None]:
         session = None
         while True:
             if session is not None and session.is_over:
                 yield from self._back_off_after(session)
-            session = self._runtime.live_session()
+            session = yield from self._live_session()
             yield from self._take_place()
             if session.is_over:
                 self._free_place(False)
@@ -170,7 +183,7 @@ class Acquisition:
                 return
             outcome = yield from self._submit(session, claim, submission)
             if outcome is not None and outcome[1] == 200 and outcome[2].get("state") == "held":
-                if self._accept(session, claim, outcome[0], outcome[2]):
+                if (yield from self._accept(session, claim, outcome[0], outcome[2])):
                     return
                 outcome = None
             if self._is_cancelled:
@@ -191,13 +204,26 @@ class Acquisition:
                 session.remove(claim)
                 session.record_final(body)
             self._current = None
-            if self._adopt(session, sent, body):
+            if (yield from self._adopt(session, sent, body)):
                 return
+            if session.name is not None or status == 422:
+                yield Blocking()
             delay = self._retry_delay(session, status, body)
             if delay > 0:
                 yield Pause(AwaitableEvent(), delay)
 
-    def _back_off_after(self, ended: Session) -> Generator[Pause, None, None]:
+    def _live_session(self) -> _Steps[Session]:
+        found = self._runtime.live_session()
+        if isinstance(found, Session):
+            return found
+        while not found.done.is_set():
+            yield Pause(found.done, None, is_in_client=True)
+        try:
+            return found.wait()
+        except HoldfastError as error:  # Each caller gets its own traceback.
+            raise copy.copy(error) from error.__cause__
+
+    def _back_off_after(self, ended: Session) -> _Steps[None]:
         """Limits the sessions that one call opens if each of them ends at once."""
         if monotonic() - ended.opened_at > _SHORT_LIVED_SECONDS:
             self._short_lived.clear()
@@ -208,7 +234,7 @@ class Acquisition:
             raise Unavailable("unavailable", f"{text}. Check whether this host's clock jumps or is mocked")
         yield Pause(AwaitableEvent(), backoff_seconds(len(self._short_lived), 0, 1), is_in_client=True)
 
-    def _take_place(self) -> Generator[Pause, None, None]:
+    def _take_place(self) -> _Steps[None]:
         place = self._place
         taken = None if place is None else place.take()
         if place is None or taken is None:
@@ -228,9 +254,7 @@ class Acquisition:
         self._current = session, claim
         return claim
 
-    def _submit(
-        self, session: Session, claim: Claim, submission: Submission
-    ) -> Generator[Pause, None, _Outcome]:
+    def _submit(self, session: Session, claim: Claim, submission: Submission) -> _Steps[_Outcome]:
         """Sends one claim, and follows it until it is granted or denied."""
         wait = min(self._wait_max, self._left)
         self._is_last_claim = wait < self._wait_max
@@ -245,8 +269,13 @@ class Acquisition:
             fields["onDisconnect"] = "keep"
             session.poller.expect(claim)
         sent = now()
+        standby = (
+            without_none({"standby": True, "schedule": self._target.schedule})
+            if self._target.is_standby
+            else {}
+        )
         try:
-            status, body = self._send(session, fields, submission)
+            status, body = yield from self._send(session, {**fields, **standby}, submission)
         except Abandoned:
             return None
         session.poller.observe(body.get("revision", 0))
@@ -260,33 +289,47 @@ class Acquisition:
         session.poller.discard(claim)
         if "maxHoldLeftMs" in body and now() - sent > 0.1:
             # The time left counts from when the request was sent, and this request waited for the grant.
+            yield Blocking()
             return self._fetch(session, claim, 0)
         if status == 200 and body.get("reason") == "wait-timeout" and self._is_last_claim:
             # The rejection of a resent acquire lists the blocking claims.
-            again = session.nodes.request("POST", self._target.path, fields, session.id)
+            again = yield from self._send(session, fields, None)
             if again[0] == 423:
                 status, body = again
             elif again[0] < 300 and session.give_up(claim):  # The cluster had forgotten the claim.
+                yield Blocking()
                 session.release(claim.id)
         return sent, status, body
 
-    def _send(self, session: Session, fields: Json, submission: Submission) -> tuple[int, Json]:
-        if self._target.is_standby:
-            fields = {**fields, **without_none({"standby": True, "schedule": self._target.schedule})}
-        response = None
-        try:
-            response = session.nodes.request(
-                "POST", self._target.path, fields, session=session.id, submission=submission
-            )
-            return response
-        finally:
-            self._free_place(response is not None)
-            if not submission.in_doubt:
+    def _send(
+        self, session: Session, fields: Json, submission: Submission | None
+    ) -> _Steps[tuple[int, Json]]:
+        def handle_end(operation: Operation) -> None:
+            if submission is not None and not submission.in_doubt:
                 session.restore_acks(fields)
+            if self._is_cancelled:  # The first withdrawal may have overtaken the acquire.
+                self._free_place(submission is not None and operation.response is not None)
+                if self.cancel():
+                    self.withdraw()
 
-    def _wait(
-        self, session: Session, claim: Claim, blocked_by: tuple[Json, ...]
-    ) -> Generator[Pause, None, _Outcome]:
+        batched = {"op": "acquire", "sessionId": session.id, **self._target.subject, **fields}
+        operation = Operation(("POST", self._target.path, fields), batched, handle_end, submission)
+        place = None if submission is None else submission.place
+        if place is not None:
+            operation.started -= place.stalled
+        (session.nested_acquires if self._place is None else session.acquires).submit(
+            operation, self._may_block
+        )
+        self._operation = operation
+        while not operation.is_done:
+            yield Pause(operation, None, is_in_client=True)
+        if place is not None:
+            place.free(operation.response is not None)
+        operation.join()
+        assert operation.response is not None
+        return operation.response
+
+    def _wait(self, session: Session, claim: Claim, blocked_by: tuple[Json, ...]) -> _Steps[_Outcome]:
         if session.name is None:
             session.poller.enqueue(claim)
         is_polling = session.name is not None
@@ -301,6 +344,7 @@ class Acquisition:
                 return None
             if claim.decision is not None:
                 return claim.decision[0], 200, claim.decision[1]
+            yield Blocking()
             # A named holder polls each claim separately: the session's poll would also keep the claims of
             # its dead processes queued. Waiters beyond the limit on long polls check once a second.
             is_polling = session.name is not None and session.claim_polls.acquire(blocking=False)
@@ -332,17 +376,16 @@ class Acquisition:
             raise rejection_error(body)
         return sent, status, body
 
-    def _accept(self, session: Session, claim: Claim, sent: float, view: Json) -> bool:
+    def _accept(self, session: Session, claim: Claim, sent: float, view: Json) -> _Steps[bool]:
         """Records the grant. Returns false if the session has ended first."""
         notes = {}
         for resource in view["resources"]:
             if "lock" in resource:
                 name = resource["lock"]
-                is_omitted = resource.get("noteOmitted")  # The response had no room for the note.
-                source = (
-                    expect_success(session.nodes.request("GET", lock_path(name))) if is_omitted else resource
-                )
-                notes[name] = source.get("note", "")
+                if resource.get("noteOmitted"):  # The response had no room for the note.
+                    yield Blocking()
+                    resource = expect_success(session.nodes.request("GET", lock_path(name)))
+                notes[name] = resource.get("note", "")
         if session.is_over:
             return False
         self.grant = Grant(
@@ -350,7 +393,7 @@ class Acquisition:
         )
         return True
 
-    def _adopt(self, session: Session, sent: float, problem: Json) -> bool:
+    def _adopt(self, session: Session, sent: float, problem: Json) -> _Steps[bool]:
         """Shares the hold that the named holder already has, if it covers the request."""
         if session.name is None or problem.get("code") != "already-held" or _is_scoped(problem):
             return False
@@ -362,7 +405,7 @@ class Acquisition:
             raise rejection_error(problem)
         self._submission = None
         claim = self._track(session, Claim(view["claimId"], is_own=False))
-        return self._accept(session, claim, sent, view)
+        return (yield from self._accept(session, claim, sent, view))
 
     def _retry_delay(self, session: Session, status: int, body: Json) -> float:
         """Returns the delay before sending a new claim, or raises the error that ends the call."""

@@ -41,6 +41,7 @@ class Address:
         self.failure = ""
         self.short: dict[Try, None] = {}  # In flight, and no long polls.
         self.slow: dict[Try, None] = {}  # See _failover.py.
+        self.batch_at = -math.inf  # Until then, operations are sent there alone.
         self.query: Try | None = None  # See _discovery.py.
 
     @property

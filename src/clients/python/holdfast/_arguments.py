@@ -36,6 +36,13 @@ class Target(NamedTuple):
     def name(self) -> str:
         return ", ".join(self.names)
 
+    @property
+    def subject(self) -> Json:
+        """The field that replaces `path` in a batch."""
+        return (
+            {} if "resources" in self.fields else {"lock" if self.lock_names else "semaphore": self.names[0]}
+        )
+
     def monitored(self, overdue_after: Duration | None) -> Target:
         ms = milliseconds("overdue_after", overdue_after)
         if ms is None:

@@ -13,7 +13,7 @@ import socket
 import time
 from typing import Callable, NamedTuple
 
-from ._addresses import Address, State, Try
+from ._addresses import RECONNECT_SECONDS, Address, State, Try
 from ._backoff import ABSENT_TIMEOUT_SECONDS, REDIRECTS_MAX, backoff_seconds
 from ._classify import Reply, Unusable, Verdict
 from ._clock import monotonic
@@ -22,7 +22,7 @@ from ._discovery import Discovery
 from ._endpoints import are_dev_endpoints, explain_failure, lacks_tls, origin_of
 from ._errors import HoldfastError, Unavailable
 from ._failover import FailoverWatch
-from ._http import Request
+from ._http import NotHttp, Request
 from ._identity import REPLACED, Cluster
 from ._places import Submission
 from ._resends import OPEN_TRIES_MAX, may_resend
@@ -56,13 +56,12 @@ class Call:
         timeout: float,
         stop: Callable[[], bool] | None,
         submission: Submission | None = None,
+        spent: float = 0,
     ) -> None:
         self._routing, self._request, self._cluster, self._stop = routing, request, cluster, stop
         self._begun, self._timeout = monotonic(), timeout
-        self._end = self._begun + timeout + request.held
+        self._end = self._begun + timeout + request.held - spent
         self._submission = submission
-        if submission is not None and submission.place is not None:
-            self._end -= submission.place.stalled
         self._tried: list[Address] = []
         self._pauses = self._redirects = 0
         self._permanently_failed: set[str] = set()
@@ -71,7 +70,8 @@ class Call:
         self._has_listener = False  # Some endpoint has done more than refuse the connection.
         self._code = "unavailable"
         self._failing_since = math.inf
-        self._is_in_doubt = False  # An earlier try may still arrive.
+        # An earlier try may have been applied, or may still arrive.
+        self._is_in_doubt = submission is not None and bool(submission.in_doubt)
         self._earlier: list[Try] = []  # The tries that other threads have kept open.
         self._resend: tuple[Call, Job[Reply]] | None = None
         self._is_over = False
@@ -114,8 +114,7 @@ class Call:
                     self._submission.record_overloaded(None if self.attempt.is_resent else self.attempt)
                 if self._resend is not None:
                     return self._await_resend(*self._resend)
-                self._is_in_doubt |= reply.body.get("code") not in ("no-leader", "overloaded")
-                self._has_listener = True
+                self._is_in_doubt = self._has_listener = True
                 reason = reply.body.get("detail", f"{address.url} responded with {reply.status}")
                 rejection = reply if reply.is_permanent and not self._request.is_keepalive else rejection
                 if reply.body.get("reason") == "requests":
@@ -200,11 +199,14 @@ class Call:
             self.attempt.term = 0
         self._tried[:] = [*(each for each in self._tried if each is not address), address]
 
+    def _is_harmless(self) -> bool:
+        request = self._request
+        return may_resend(request.method, request.path, json.loads(request.body or "{}"), request.held)
+
     def _maybe_resend(self) -> None:
-        attempt, request = self.attempt, self._request
+        attempt = self.attempt
         earlier = [each for each in self._earlier if not each.is_over]
-        is_harmless = may_resend(request.method, request.path, json.loads(request.body or "{}"), request.held)
-        if not is_harmless or len(earlier) + 1 >= OPEN_TRIES_MAX:
+        if not self._is_harmless() or len(earlier) + 1 >= OPEN_TRIES_MAX:
             return
         attempt.unlist()
         if attempt.address.is_shared:
@@ -283,3 +285,28 @@ class Call:
             code = self._code if is_new else "unavailable"
             error = Unavailable if code == "unavailable" else HoldfastError
             raise error(code, f"no node completed the request: {reason}")
+
+
+class BatchCall(Call):
+    """Returns or raises the result of a single try, or of its resend if that try is overdue."""
+
+    def _retry(self) -> Reply:
+        address, reply = self._pick([]), None
+        self._begin_try(address)
+        try:
+            reply = self._send(max(0.1, self._end - monotonic()))
+        except (OSError, ValueError) as error:
+            if isinstance(error, (Unusable, NotHttp)):
+                address.batch_at = monotonic() + RECONNECT_SECONDS
+            if self._resend is None:
+                raise
+        if reply is not None and (reply.status == 413 or not reply.headers["holdfast-node"]):
+            address.batch_at = monotonic() + RECONNECT_SECONDS
+        if self._resend is not None and (reply is None or reply.verdict is not Verdict.FINAL):
+            reply = self._await_resend(*self._resend)
+        assert reply is not None
+        reply.body["mayStillSucceed"] = self._is_in_doubt or self.attempt.is_resent
+        return reply
+
+    def _is_harmless(self) -> bool:
+        return True  # Only numbered claims are batched.

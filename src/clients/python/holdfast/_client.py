@@ -224,7 +224,7 @@ class Holdfast:
         deadline: Duration | None = None,
     ) -> OnceResult[T]:
         """Like `once`. From Python 3.11, work that swallows its task's cancellation raises NotRecorded."""
-        identity, started, workers = identify_job(key), monotonic(), self._runtime.get().workers
+        identity, started, workers = identify_job(key), monotonic(), self._runtime.get().hold_workers
         lock = self.lock(normalize("name", name), wait, max_hold=max_hold, overdue_after=overdue_after)
         _set_deadline(lock, deadline)
         lock._state.target = job_target(lock._state.target, identity, keep_error)
@@ -278,7 +278,9 @@ class Holdfast:
 
     async def holders_async(self, name: str) -> list[Holder]:
         context = contextvars.copy_context()  # It shows whether the call is nested.
-        return await self._runtime.get().workers.submit(lambda: context.run(self.holders, name)).result()
+        runtime = self._runtime.get()
+        workers = runtime.hold_workers if enclosing_blocks(self._lifecycle) else runtime.workers
+        return await workers.submit(lambda: context.run(self.holders, name)).result()
 
     def health(self) -> Health:
         """Reports whether a node responds within two seconds and knows a leader. Does not raise."""

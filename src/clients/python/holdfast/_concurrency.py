@@ -11,7 +11,7 @@ import contextlib
 import contextvars
 import sys
 import threading
-from typing import Any, Callable, Generator, Generic, TypeVar
+from typing import Any, Callable, Generator, Generic, Iterable, TypeVar
 
 from ._clock import monotonic
 
@@ -34,6 +34,10 @@ def start_thread(work: Callable[[], object], role: str) -> threading.Thread:
     )
     thread.start()
     return thread
+
+
+def is_own_thread() -> bool:
+    return threading.current_thread().name.startswith("holdfast-")
 
 
 def wait_in_slices(event: threading.Event, seconds: float, tick: Tick) -> bool:
@@ -80,9 +84,53 @@ class AwaitableEvent(threading.Event):
         return self.wait_async().__await__()
 
 
-def _resolve(future: asyncio.Future[None]) -> None:
-    if not future.done():
-        future.set_result(None)
+def _resolve(*futures: asyncio.Future[None]) -> None:
+    for future in futures:
+        if not future.done():
+            future.set_result(None)
+
+
+class Completion:
+    """An event with one waiter, which `complete_all` sets once. It is cheap, and takes no mutex."""
+
+    is_done = False
+    _waiter: Any = None  # A thread's lock or a task's future. It is set before `is_done` is read.
+
+    def wait(self, timeout: float | None = None) -> bool:
+        if not self.is_done:
+            lock = threading.Lock()
+            lock.acquire()
+            self._waiter = lock
+            if not self.is_done:
+                lock.acquire(True, -1 if timeout is None else timeout)
+        return self.is_done
+
+    async def wait_async(self, timeout: float | None = None) -> bool:
+        loop = asyncio.get_running_loop()
+        future = self._waiter = loop.create_future()
+        timer = None if timeout is None else loop.call_later(timeout, _resolve, future)
+        try:
+            if not self.is_done:
+                await future
+        finally:
+            if timer is not None:
+                timer.cancel()
+        return self.is_done
+
+
+def complete_all(completions: Iterable[Completion]) -> None:
+    """Wakes each event loop only once, because that is a system call."""
+    futures: dict[asyncio.AbstractEventLoop, list[asyncio.Future[None]]] = {}
+    for each in completions:
+        each.is_done = True
+        waiter = each._waiter
+        if isinstance(waiter, asyncio.Future):
+            futures.setdefault(waiter.get_loop(), []).append(waiter)
+        elif waiter is not None:
+            waiter.release()
+    for loop, waiters in futures.items():
+        with contextlib.suppress(RuntimeError):  # The loop is closed.
+            loop.call_soon_threadsafe(_resolve, *waiters)
 
 
 class Job(Generic[T]):
@@ -141,13 +189,14 @@ class Workers:
 
     def __init__(self, limit: int) -> None:
         self._limit = limit
-        self._changed = threading.Condition()
+        self._mutex = threading.RLock()  # Unlike a Condition's, its `with` cannot be interrupted halfway.
+        self._changed = threading.Condition(self._mutex)
         self._jobs: collections.deque[Job[Any]] = collections.deque()
         self._threads = self._idle = 0
 
     def submit(self, work: Callable[[], T]) -> Job[T]:
         job = Job(work)
-        with self._changed:
+        with self._mutex:
             if len(self._jobs) >= self._idle and self._threads < self._limit:
                 try:
                     start_thread(self._serve, "worker")
@@ -161,7 +210,7 @@ class Workers:
 
     def _serve(self) -> None:
         while True:
-            with self._changed:
+            with self._mutex:
                 self._idle += 1
                 self._changed.wait_for(lambda: self._jobs, _IDLE_SECONDS)
                 self._idle -= 1

@@ -15,8 +15,9 @@ from typing import TYPE_CHECKING, Any, Callable, Literal, NamedTuple, Protocol, 
 
 from ._acquire import Grant
 from ._arguments import Target, normalize, resource_name, trim
+from ._batches import Operation
 from ._clock import monotonic, now
-from ._concurrency import AwaitableEvent
+from ._concurrency import AwaitableEvent, Job
 from ._errors import Json, expect_success, lost_error
 from ._events import CallEvent, Hooks, LockEvent, call_hook, emit
 from ._fork import PerProcess, detect_fork, inherited_reason
@@ -169,7 +170,7 @@ class Hold:
         self._begin_write(text, name)()
 
     async def write_async(self, text: str, name: str | None = None) -> None:
-        await self._state.runtime.get().workers.submit(self._begin_write(text, name)).result()
+        await self._state.runtime.get().hold_workers.submit(self._begin_write(text, name)).result()
 
     def signed_sequencer(self, name: str | None = None) -> str:
         """Returns the sequencer signed by a secured cluster. `name` selects one of several resources."""
@@ -483,7 +484,7 @@ class LockState:
     async def leave_block_async(self, hold: Hold | None, block: Block, error_type: object) -> None:
         if hold is None or hold._leave(block, error_type):
             if report := None if hold is None else hold._late_report():
-                job = self.runtime.get().releasers.submit(report)
+                job = self.runtime.get().hold_workers.submit(report)
                 if error_type is not GeneratorExit:
                     await job.finish()
             await self.release_async(hold, error_type)
@@ -491,7 +492,11 @@ class LockState:
     def release(self, hold: Hold | None, error_type: object) -> None:
         releases = self._stop(hold)
         try:
-            _send_all(releases)
+            # The garbage collector may be finalizing the generator on a thread that the batch would need.
+            if len(releases) == 1 and releases[0].is_plain and error_type is not GeneratorExit:
+                releases[0].begin(may_block=True).join()
+            else:
+                _send_all(releases)
             if hold is not None:
                 hold._watches.clear()
         except BaseException as error:
@@ -501,7 +506,11 @@ class LockState:
 
     async def release_async(self, hold: Hold | None, error_type: object) -> None:
         releases = self._stop(hold)
-        job = self.runtime.get().releasers.submit(lambda: _send_all(releases))
+        job: Operation | Job[None]
+        if len(releases) == 1 and releases[0].is_plain:
+            job = releases[0].begin(may_block=False)
+        else:
+            job = self.runtime.get().hold_workers.submit(lambda: _send_all(releases))
         if hold is not None:
             hold._watches.clear()
         try:
@@ -539,40 +548,64 @@ class LockState:
 
 
 class Release:
-    """The rest of a release after `Hold._stop`. Only `send` blocks."""
+    """The rest of a release after `Hold._stop`. `begin` can replace `send` if the release is plain."""
 
     def __init__(self, hold: Hold, loss: Loss | None, is_needed: bool, outcome: Json | None) -> None:
         self._hold, self._loss, self._is_needed = hold, loss, is_needed
+        self._runtime = hold._state.runtime.get()
         self._outcome = outcome  # Set if it needs a request of its own.
+
+    @property
+    def is_plain(self) -> bool:
+        """Whether it consists of exactly one request."""
+        hold = self._hold
+        return (
+            self._is_needed and self._outcome is None and hold._claim not in hold._session.before_late_release
+        )
+
+    def begin(self, may_block: bool) -> Operation:
+        self._delay_shutdown()
+        try:
+            return self._hold._session.begin_release(self._hold._claim, self._finish, may_block)
+        except BaseException:
+            self._runtime.releasing.pop(self._hold, None)
+            raise
 
     def send(self, timeout: float | None = None) -> bool:
         """Returns false if no node responded."""
-        hold = self._hold
-        runtime = hold._state.runtime.get()
+        hold, response = self._hold, None
         try:
             if self._outcome is not None and hold._reporter is not None:
                 hold._reporter.report(self._outcome)
             elif self._outcome is not None:
                 hold._session.report(hold._claim, self._outcome)
-            if self._is_needed and self._loss is None:
-                hold._session.releasing_holds.add(hold._claim)
-            response = hold._session.release(hold._claim, timeout) if self._is_needed else None
+            if self._is_needed:
+                self._delay_shutdown()
+                response = hold._session.release(hold._claim, timeout)
         finally:
-            runtime.releasing.pop(hold, None)
-            runtime.reporting.discard(hold)
+            self._runtime.releasing.pop(hold, None)
+            self._runtime.reporting.discard(hold)
+        self._finish(response)
+        return response is not None or not self._is_needed
+
+    def _delay_shutdown(self) -> None:
+        if self._loss is None:
+            self._hold._session.releasing_holds.add(self._hold._claim)
+
+    def _finish(self, response: tuple[int, Json] | None) -> None:
+        hold = self._hold
+        self._runtime.releasing.pop(hold, None)
         if response is None:
             hold._session.release_after_stop(hold._claim)
-            runtime.finish_closing()
-            return not self._is_needed
+            self._runtime.finish_closing()
+            return
         status, body = response
-        hold._session.record_final(body)
         # A forgotten claim was released by an earlier attempt.
         if status >= 400 and not body.get("forgotten"):
             self._loss = self._loss or Loss(str(body.get("detail", status)))
             hold.lost.set()
         elif hold._owner is not None:
             hold._owner.remove(hold)
-        return True
 
     def report(self, error_type: object) -> None:
         self._hold._report_end(self._loss)

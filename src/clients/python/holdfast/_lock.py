@@ -11,8 +11,9 @@ import uuid
 from types import FrameType
 from typing import TYPE_CHECKING, Any, Callable, Iterator, TypeVar, cast, overload
 
-from ._acquire import Acquisition, Pause
+from ._acquire import Acquisition, Blocking, Pause
 from ._arguments import Duration, Limits, Target, seconds
+from ._batches import Operation
 from ._clock import monotonic
 from ._concurrency import AwaitableEvent
 from ._errors import NotAcquired, Unavailable
@@ -27,7 +28,7 @@ from ._runtime import Runtime, closed_error
 
 F = TypeVar("F", bound=Callable[..., Any])
 
-_CANCEL_SECONDS = 2.0
+_CANCEL_SECONDS = 1.0
 
 
 class Lock:
@@ -182,55 +183,50 @@ class Lock:
             raise NotAcquired(error.code, text, error.problem) from None
 
     def _take(self, pair: Pair | None, frame: FrameType | None, limits: Limits) -> Hold:
-        runtime = self._state.runtime.get()
-        call = _Call(self, pair, frame, limits, runtime.places)
-
-        def step() -> Pause | None:
-            if (left := call.time_left()) is None:
-                return call.acquisition.step()
-            job = runtime.workers.submit(call.acquisition.step)  # A step cannot be cut short.
-            while not job.done.wait(left):
-                left = call.time_left()
-            return job.wait()
-
+        call = _Call(self, pair, frame, limits, self._state.runtime.get().places, may_block=True)
+        step = call.acquisition.step
         try:
             call.admit()
-            while (pause := step()) is not None:
-                call.report(pause)
-                pause.event.wait(call.time_left(pause.seconds))
+            pause = step()
+            while pause is not None:
+                if isinstance(pause, Pause):
+                    pause.event.wait(call.begin_pause(pause))
+                    pause = call.resume(pause)
+                elif (left := call.time_left()) is None:
+                    pause = step()
+                else:
+                    job = call.acquisition.workers.submit(step)  # A step cannot be cut short.
+                    while not job.done.wait(left):
+                        left = call.time_left()
+                    pause = job.wait()
             return call.complete()
         except BaseException as error:  # Including KeyboardInterrupt and gevent's Timeout.
-            needs_release = call.cancel(error)
-            if needs_release and call.is_past_deadline:
-                runtime.releasers.submit(call.acquisition.release)
-            elif needs_release and not isinstance(error, Unavailable):
-                call.acquisition.release()
+            if withdrawal := call.cancel(error):
+                withdrawal.wait(_CANCEL_SECONDS)
             raise
 
     async def _enter_async(
         self, pair: Pair | None, frame: FrameType | None, limits: Limits | None = None
     ) -> Hold:
-        runtime = self._state.runtime.get()
-        call = _Call(self, pair, frame, limits or self._limits, runtime.places_of_loop())
-
-        async def step() -> Pause | None:
-            left, job = call.time_left(), runtime.workers.submit(call.acquisition.step)
-            while not await job.done.wait_async(left):
-                left = call.time_left()
-            return job.wait()
-
+        places = self._state.runtime.get().places_of_loop()
+        call = _Call(self, pair, frame, limits or self._limits, places, may_block=False)
         try:
             call.admit()
-            while (pause := await step()) is not None:
-                call.report(pause)
-                await pause.event.wait_async(call.time_left(pause.seconds))
+            pause = call.acquisition.step()
+            while pause is not None:
+                if isinstance(pause, Pause):
+                    await pause.event.wait_async(call.begin_pause(pause))
+                    pause = call.resume(pause)
+                else:
+                    left, job = call.time_left(), call.acquisition.workers.submit(call.acquisition.step)
+                    while not await job.done.wait_async(left):
+                        left = call.time_left()
+                    pause = job.wait()
             return call.complete()
         except BaseException as error:
-            if call.cancel(error):
-                job = runtime.releasers.submit(call.acquisition.release)
-                # A coroutine that is being closed cannot await.
-                if not isinstance(error, GeneratorExit) and not call.is_past_deadline:
-                    await job.done.wait_async(_CANCEL_SECONDS)
+            # A coroutine that is being closed cannot await.
+            if (withdrawal := call.cancel(error)) and not isinstance(error, GeneratorExit):
+                await withdrawal.wait_async(_CANCEL_SECONDS)
             raise
 
     def _exit_block(self, pair: Pair, error_type: object) -> None:
@@ -257,11 +253,17 @@ class _Call:
     """The parts of an acquire that never block, and so are the same on a thread and in a task."""
 
     def __init__(
-        self, lock: Lock, pair: Pair | None, frame: FrameType | None, limits: Limits, places: Places
+        self,
+        lock: Lock,
+        pair: Pair | None,
+        frame: FrameType | None,
+        limits: Limits,
+        places: Places,
+        may_block: bool,
     ) -> None:
         self._lock, self._pair, self._hold = lock, pair, Hold(lock._state)
         self._started, self._has_waited = monotonic(), False
-        self.is_past_deadline = False
+        self._is_past_deadline = False
         hold, caller, target = self._hold, current_caller(), lock._state.target
         if not target.is_campaign:
             hold._call_started = self._started
@@ -294,7 +296,9 @@ class _Call:
         is_own = lock._holder is None or not target.lock_names
         # A nested call must not wait behind acquires that may need its hold's release.
         is_nested = any(not each._state.target.is_campaign for each in blocks)
-        self.acquisition = Acquisition(runtime, target, limits, owner, is_own, None if is_nested else places)
+        self.acquisition = Acquisition(
+            runtime, target, limits, owner, is_own, None if is_nested else places, may_block
+        )
         self._undecided = [True]  # `pop` decides between the grant and a shutdown.
         hold._interrupt = self._interrupt
         hold._enclosing = blocks
@@ -318,20 +322,20 @@ class _Call:
         self._hold._interrupt = None
         self.acquisition.wake()
         if needs_release:
-            with contextlib.suppress(RuntimeError):  # Without a thread, the caller releases it.
-                self._runtime.releasers.submit(self.acquisition.release)
+            self.acquisition.withdraw()
 
     def time_left(self, most: float | None = None) -> float | None:
         """Shortens a wait to the call's deadline. Raises the call's error if that has passed."""
         left = self.acquisition.gives_up_at - monotonic()
         if left > 0:
             return most if left == math.inf else min(left, left if most is None else most)
-        self.is_past_deadline, name = True, self._lock.name
+        self._is_past_deadline, name = True, self._lock.name
         if self._has_waited:
             raise NotAcquired("wait-timeout", f"{name} was not acquired within its deadline")
         raise Unavailable("unavailable", f"no node served the acquire of {name} within its deadline")
 
-    def report(self, pause: Pause) -> None:
+    def begin_pause(self, pause: Pause) -> float | None:
+        """Reports the first wait for a holder, and returns how long the pause may last."""
         if not self._has_waited and not pause.is_in_client:
             self._has_waited = True
             self._maybe_warn_of_inherited_hold()
@@ -339,6 +343,12 @@ class _Call:
                 self._lock._state.hooks.on_lock,
                 LockEvent("waiting", self._lock.name, blocked_by=pause.blocked_by),
             )
+        return self.time_left(pause.seconds)
+
+    def resume(self, pause: Pause) -> Pause | Blocking | None:
+        if not isinstance(pause.event, Operation):  # A response that has arrived counts, even if it is late.
+            self.time_left()
+        return self.acquisition.step()
 
     def _maybe_warn_of_inherited_hold(self) -> None:
         """Only the application knows whether the block that started this task also waits for it."""
@@ -371,9 +381,10 @@ class _Call:
         self._hold._maybe_forget()  # A concurrent `close` has skipped it.
         return self._hold
 
-    def cancel(self, error: BaseException) -> bool:
-        """Returns true if the claim may still exist, and needs a release."""
+    def cancel(self, error: BaseException) -> Operation | None:
+        """Withdraws the claim if it may exist. Returns that withdrawal if the caller should wait for it."""
         needs_release = self.acquisition.cancel()
+        withdrawal = self.acquisition.withdraw() if needs_release else None
         hold = self._hold
         hold._why, hold._interrupt, hold._enclosing = hold._why or NOT_ACQUIRED, None, []
         hold._watches.clear()
@@ -384,7 +395,7 @@ class _Call:
             failure = FailedWait(hold.name, monotonic() - self._started, error)
             emit_failed_wait(self._lock._state.hooks, failure)
         hold._report_call(outcome_without_grant(error))
-        return needs_release
+        return None if self._is_past_deadline or isinstance(error, Unavailable) else withdrawal
 
 
 @contextlib.contextmanager

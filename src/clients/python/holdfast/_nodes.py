@@ -9,9 +9,10 @@ import os
 import queue
 from typing import Any, Callable, Iterable
 
+from ._addresses import State
 from ._backoff import DEFAULT_TIMEOUT_SECONDS
-from ._call import Call, Routing
-from ._classify import Reply
+from ._call import BatchCall, Call, Routing
+from ._classify import Reply, Verdict
 from ._clock import monotonic
 from ._concurrency import submitted_at
 from ._credentials import Credentials
@@ -25,6 +26,10 @@ from ._identity import Cluster, Identity
 from ._keepalive import KeepAliveCall
 from ._places import Submission
 from ._transport import Transport
+
+_BATCH_PATH = "/v1/batch"
+_TRY_SECONDS_MIN = 0.1
+_STALLED = "no node responded to earlier requests in time"
 
 
 class Nodes:
@@ -105,17 +110,30 @@ class Nodes:
         stop: Callable[[], bool] | None = None,
         cluster: Cluster | None = None,
         submission: Submission | None = None,
+        spent: float | None = None,
     ) -> tuple[int, Json]:
         """Retries the request until a response is final, and returns its status and body.
 
         A node may keep the request open for `held` seconds. Raises Abandoned once `stop` returns true.
-        A request of a session names its `cluster`, and no other may serve it.
+        A request of a session names its `cluster`, and no other may serve it. A Batcher, which limits its
+        own requests, passes the part of the timeout that the request has `spent` there.
         """
         headers = {"holdfast-session": session} if session else {}
         if body is not None:
             headers["content-type"] = "application/json"
         request = Request(method, path, headers, b"" if body is None else encode_json(body), held)
-        reply = self._call(request, cluster, timeout, stop, submission)[1]
+        reply = self._call(request, cluster, timeout, stop, submission, spent)[1]
+        return reply.status, reply.body
+
+    def can_batch(self) -> bool:
+        best = self._routing.get().transport.table.candidates(False)[0]
+        return best.state is State.UP and monotonic() >= best.batch_at
+
+    def send_batch(self, cluster: Cluster, operations: list[Json], spent: float) -> tuple[int, Json]:
+        """Tries once. The body has `mayStillSucceed` if a second copy of the batch was sent."""
+        body = encode_json({"operations": operations})
+        request = Request("POST", _BATCH_PATH, {"content-type": "application/json"}, body)
+        reply = self._call(request, cluster, None, None, None, spent)[1]
         return reply.status, reply.body
 
     def fetch_view(self, timeout: float) -> tuple[int, Json]:
@@ -130,6 +148,7 @@ class Nodes:
         timeout: float | None,
         stop: Callable[[], bool] | None,
         submission: Submission | None = None,
+        spent: float | None = None,
     ) -> tuple[str, Reply]:
         """Also returns the address that has served the request, if one has."""
         routing, outage, served_at = self._routing.get(), self._outage, self._served_at
@@ -137,19 +156,24 @@ class Nodes:
             # This job has queued behind one that timed out. Without this, the timeouts would add up.
             raise Unavailable("unavailable", outage[1])
         transport, seconds = routing.transport, self._timeout if timeout is None else timeout
+        if spent is not None and spent > max(seconds, _TRY_SECONDS_MIN):
+            raise Unavailable("unavailable", _STALLED if outage is None else outage[1])
         transport.credentials.prepare(seconds)
-        call = Call(routing, request, cluster, seconds, stop, submission)
-        is_reserved = submission is None and (cluster is not None or request.method == "DELETE")
+        create = BatchCall if request.path == _BATCH_PATH else Call
+        call = create(routing, request, cluster, seconds, stop, submission, spent or 0)
+        is_reserved = cluster is not None or request.method == "DELETE"
         permits = transport.reserved_permits if is_reserved else transport.permits
-        has_place = submission is not None and submission.place is not None
+        is_exempt = (
+            spent is not None or request.held or request.is_discovery or request.path == "/v1/sessions"
+        )
         try:
-            is_exempt = has_place or request.held or request.is_discovery or request.path == "/v1/sessions"
             reply = call.run() if is_exempt else _run_with_permit(call, permits, seconds)
         except HoldfastError as error:
             if error.code == "unavailable" and seconds == self._timeout and self._served_at == served_at:
                 self._outage = monotonic(), str(error)
             raise
-        self._outage, self._served_at = None, monotonic()
+        if reply.verdict is Verdict.FINAL:
+            self._outage, self._served_at = None, monotonic()
         if reply.status >= 300:
             return "", reply
         routing.discovery.maintain(call.attempt, reply)
@@ -170,6 +194,10 @@ class SessionNodes:
         self.cluster = nodes.identity.cluster
         self._nodes, self.timeout = nodes, nodes._timeout
         self.keep_alive = functools.partial(nodes.keep_alive, self.cluster)
+        self.send_batch = functools.partial(nodes.send_batch, self.cluster)
+
+    def can_batch(self) -> bool:
+        return not self.cluster.replaced.locked() and self._nodes.can_batch()
 
     def request(self, method: str, path: str, *args: Any, **options: Any) -> tuple[int, Json]:
         options["cluster"] = self.cluster
@@ -192,7 +220,7 @@ def _run_with_permit(call: Call, permits: queue.SimpleQueue[None], seconds: floa
     try:
         permits.get(timeout=max(0, seconds))
     except queue.Empty:
-        raise Unavailable("unavailable", "no node responded to earlier requests in time") from None
+        raise Unavailable("unavailable", _STALLED) from None
     try:
         return call.run()
     finally:

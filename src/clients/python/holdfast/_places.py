@@ -11,8 +11,8 @@ from ._concurrency import AwaitableEvent
 
 
 class Places:
-    def __init__(self, places_max: int) -> None:
-        self.queue: CallQueue[Place] = CallQueue(places_max)
+    def __init__(self) -> None:
+        self.queue: CallQueue[Place] = CallQueue()
         self.mutex = threading.RLock()  # A signal handler or a finalizer may cancel an acquire.
         self.served_at = -math.inf  # When an acquire last got a response.
 
@@ -63,6 +63,7 @@ class Place(QueuedCall):
                 places.served_at = monotonic()
                 places.queue.record_response(places.served_at - self.taken_at)
             places.queue.free(self)
+            places.queue.record_give_up(self, monotonic())  # Only if it is still waiting.
             places.hand_out()
 
 

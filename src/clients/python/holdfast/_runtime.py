@@ -3,14 +3,13 @@
 from __future__ import annotations
 
 import asyncio
-import copy
 import os
 import socket
 import threading
 import weakref
 from typing import Callable
 
-from ._concurrency import Job, Workers, is_held_by_caller, run_in_thread, submitted_at
+from ._concurrency import Job, Workers, is_held_by_caller, run_in_thread
 from ._errors import HoldfastError, Json
 from ._events import SessionState, StateReporter
 from ._nodes import Nodes
@@ -18,8 +17,6 @@ from ._owners import Caller
 from ._places import Places
 from ._session import Session
 from ._transport import REQUESTS_MAX
-
-_SPARE_WORKERS = 4  # For records and nested calls, while acquires use every place.
 
 
 class Lifecycle:
@@ -48,10 +45,10 @@ class Runtime:
     ) -> None:
         self.lifecycle, self.timeout = lifecycle, nodes._timeout
         self.session: Session | None = None
-        self.places = Places(REQUESTS_MAX)  # For blocking calls. Each acquire in flight needs a connection.
+        self.places = Places()  # For blocking calls.
         self._loop_places: weakref.WeakKeyDictionary[object, Places] = weakref.WeakKeyDictionary()
-        self.workers = Workers(REQUESTS_MAX + _SPARE_WORKERS)
-        self.releasers = Workers(REQUESTS_MAX)  # Releases must not queue behind acquires.
+        self.workers = Workers(REQUESTS_MAX)
+        self.hold_workers = Workers(REQUESTS_MAX)  # Work under a hold must not queue behind acquires.
         self.notifier = Workers(1)  # Reports losses, which happen just when the workers are stuck.
         self.blocks: dict[object, Caller] = {}  # The holds that a `with` block is using.
         self.releasing: dict[object, Caller] = {}  # The releases that are in flight.
@@ -71,10 +68,10 @@ class Runtime:
     def places_of_loop(self) -> Places:
         """Each event loop has its own call queue, because a blocked or stopped loop frees no place."""
         loop = asyncio.get_running_loop()
-        return self._loop_places.get(loop) or self._loop_places.setdefault(loop, Places(REQUESTS_MAX))
+        return self._loop_places.get(loop) or self._loop_places.setdefault(loop, Places())
 
-    def live_session(self) -> Session:
-        """Returns the current session, or opens one on a thread that an interrupted caller leaves running."""
+    def live_session(self) -> Session | Job[Session]:
+        """Returns the current session, or the job that opens one. That job outlasts an interrupted caller."""
         with self._mutex:
             if self._closed.is_set():
                 raise closed_error()
@@ -83,15 +80,10 @@ class Runtime:
                 return self.session
             if self.session is not None:  # A renewal that is still in flight must not revive it.
                 self.session.end(self.session.lapse())
-            queued_at = submitted_at.get()
-            opening = self._opening = self._opening or run_in_thread(lambda: self._open(queued_at))
-        try:
-            return opening.wait()
-        except HoldfastError as error:  # Each caller gets its own traceback.
-            raise copy.copy(error) from error.__cause__
+            opening = self._opening = self._opening or run_in_thread(self._open)
+            return opening
 
-    def _open(self, queued_at: float) -> Session:
-        submitted_at.set(queued_at)
+    def _open(self) -> Session:
         session = None
         try:
             session = Session(self._nodes, self._fields, self._name, self._closed, self._states)

@@ -18,6 +18,7 @@ from typing import Callable
 
 from ._acknowledgment import next_seen
 from ._arguments import named_session_id
+from ._batches import Batcher, Operation
 from ._claims import Claim, ClaimPoller
 from ._clock import monotonic, now
 from ._concurrency import start_thread
@@ -57,7 +58,8 @@ class Session:
         self.is_orphaned = False  # Set by a finalizer, which can neither block nor start a thread.
         self.claim_polls = threading.Semaphore(_CLAIM_POLLS_MAX)  # Limits a named holder's long polls.
         self._pid = os.getpid()
-        self._mutex = threading.Condition()  # Never held during a request.
+        self._mutex = threading.RLock()  # Never held during a request.
+        self._changed = threading.Condition(self._mutex)
         self._stop = threading.Event()
         self._claims: set[Claim] = set()
         # Claims whose release the cluster has not confirmed, each with its outcome.
@@ -79,6 +81,10 @@ class Session:
         self.opened_at = monotonic()
         self._history = RenewalHistory(sent)
         self.poller = ClaimPoller(self.nodes, self.id, view["revision"], self.end)
+        # A named holder's claims are not numbered, so a batch of them could not be resent.
+        self.acquires, self.nested_acquires, self._releases = (
+            Batcher(self.nodes, self.id, may_batch=name is None) for _ in range(3)
+        )
         _sessions.get().add(self)
         self.nodes.cluster.listeners[self._handle_replacement] = None
         try:
@@ -165,7 +171,7 @@ class Session:
             if loss is None:
                 claim.on_loss = on_loss
                 if claim.until < math.inf:
-                    self._mutex.notify_all()
+                    self._changed.notify_all()
             return loss
 
     def loss_of(self, claim: Claim) -> Loss | None:
@@ -210,15 +216,40 @@ class Session:
             path, outcome = f"/v1/claims/{claim_id}", self._unreleased.get(claim_id)
             response = self.nodes.request("DELETE", path, outcome or None, self.id, timeout=timeout)
         except HoldfastError:
-            self._start_retrying()
-            return None
-        if response[0] not in _RELEASED:
-            if self.is_over and response[0] < 500:  # The cluster is up, so the session expires by itself.
+            response = None
+        return self._record_release(claim_id, response)
+
+    def begin_release(
+        self,
+        claim_id: str,
+        on_done: Callable[[tuple[int, Json] | None], object],
+        may_block: bool = False,
+        timeout: float | None = None,
+    ) -> Operation:
+        """Like `release`, for a claim without a hook. It shares a request with concurrent releases."""
+        outcome = self._unreleased.get(claim_id)
+
+        def finish(operation: Operation) -> None:
+            if isinstance(operation.error, HoldfastError):
+                operation.error = None
+            on_done(self._record_release(claim_id, operation.response))
+
+        fields = {"op": "release", "sessionId": self.id, "claimId": claim_id, **(outcome or {})}
+        operation = Operation(
+            ("DELETE", f"/v1/claims/{claim_id}", outcome or None), fields, finish, None, timeout
+        )
+        self._releases.submit(operation, may_block)
+        return operation
+
+    def _record_release(self, claim_id: str, response: tuple[int, Json] | None) -> tuple[int, Json] | None:
+        if response is None or response[0] not in _RELEASED:
+            if response and self.is_over and response[0] < 500:  # The cluster is up, so the session expires.
                 self._unreleased.pop(claim_id, None)
             self._start_retrying()
             return None
         self._unreleased.pop(claim_id, None)
         self.releasing_holds.discard(claim_id)
+        self.record_final(response[1])
         return response
 
     def release_after_stop(self, claim_id: str) -> None:
@@ -304,7 +335,7 @@ class Session:
                     else:
                         wake_at = min(wake_at, claim.until)
                 self._history.wake_at = wake_at
-                self._mutex.wait(max(0.001, wake_at - now()))
+                self._changed.wait(max(0.001, wake_at - now()))
 
     def _seconds_until_renewal(self) -> float:
         return min(max(0, self.lease.renew_at - now()), self._renewal_seconds_max)
@@ -347,7 +378,7 @@ class Session:
                 self._history.record_renewal(sent)
             self._seen = next_seen(self._seen, view, {claim.id for claim in claims}, self.name is not None)
             if self.revokes or not self._history.stalls_repeatedly(now()):
-                self._mutex.notify_all()
+                self._changed.notify_all()
 
     def _apply_renewal(self, claim: Claim) -> None:
         if claim.id in self.revokes:
@@ -387,7 +418,7 @@ class Session:
                 if claim.on_loss is None and claim.is_own and claim.loss is None:
                     self._unreleased[claim.id] = None
                 claim.lose(self.end_reason)
-            self._mutex.notify_all()
+            self._changed.notify_all()
             if is_lost:
                 self._states.report("lost")
         self.nodes.cluster.listeners.pop(self._handle_replacement, None)
@@ -410,7 +441,8 @@ class Session:
 def _disown_sessions(sessions: weakref.WeakSet[Session]) -> None:
     for session in list(sessions):
         # A thread that exists only in the parent may hold the old mutex.
-        session._mutex = threading.Condition()
+        session._mutex = threading.RLock()
+        session._changed = threading.Condition(session._mutex)
         session.end_reason = Loss(inherited_reason())
         session.poller.disown()
 

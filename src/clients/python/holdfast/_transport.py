@@ -38,8 +38,8 @@ class Transport:
         self.pool = Pool()
         self.random = random.Random()  # The application's own sequence must not change.
         self.responded_at = math.inf  # Of the first response.
-        # Both limit the short requests that have no place in the call queue. Releases, records and the
-        # other requests of holds must not queue behind reads and nested acquires.
+        # Both limit the short requests that no Batcher sends. Records and the other requests of holds must
+        # not queue behind reads.
         self.permits, self.reserved_permits = _create_permits(), _create_permits()
         self.reset_addresses()
 

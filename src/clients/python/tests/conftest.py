@@ -7,7 +7,7 @@ The cluster needs a built checkout: `npm run build`. Tests marked `pure` get nei
 import os
 import subprocess
 import sys
-from concurrent.futures import ThreadPoolExecutor
+from concurrent.futures import ThreadPoolExecutor, wait
 from pathlib import Path
 
 import pytest
@@ -17,6 +17,8 @@ from holdfast.testing import dev_cluster
 PACKAGE = Path(__file__).resolve().parents[1]
 COMMAND = ["node", str(PACKAGE.parents[2] / "bin" / "holdfast.js")]
 HANG_SECONDS = 180
+# On a slow machine, this test's batches fill the node's queue, which then rejects the other tests' requests.
+EXCLUSIVE = ("test_many_waiters",)
 
 
 @pytest.fixture(scope="session", autouse=True)
@@ -29,14 +31,17 @@ def processes(request):
     with dev_cluster(COMMAND, nodes=3) as endpoints, ThreadPoolExecutor(8) as pool:
         environment = {**os.environ, "HOLDFAST_ENDPOINTS": ",".join(endpoints), "PYTHONPATH": str(PACKAGE)}
 
-        def run(item):
+        def run(item, earlier):
+            wait(earlier)
             assert '__name__ == "__main__"' in item.path.read_text(), "the file does not call its tests"
             command = [sys.executable, "-B", str(item.path), item.name]
             return subprocess.run(
                 command, env=environment, capture_output=True, text=True, timeout=HANG_SECONDS
             )
 
-        futures = {item: pool.submit(run, item) for item in items}
+        futures = {}
+        for item in sorted(items, key=lambda each: each.name in EXCLUSIVE):
+            futures[item] = pool.submit(run, item, list(futures.values()) if item.name in EXCLUSIVE else [])
         yield futures
         for future in futures.values():
             future.cancel()

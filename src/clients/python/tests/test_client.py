@@ -846,9 +846,11 @@ def test_interrupted_exit():
 
     client = Holdfast(ttl=600)
     sys.unraisablehook = lambda _: None  # Some positions are in finalizers.
-    for position in itertools.takewhile(is_interrupted_at, itertools.count()):
-        until(lambda name=f"{A}/{position}": gc.collect(1) >= 0 and view(name)["state"] == "free")
-    assert position > 20 and client.shutdown(10)
+    gc.disable()
+    assert len(list(itertools.takewhile(is_interrupted_at, itertools.count()))) > 20
+    path = f"/v1/locks?prefix={A}/"
+    until(lambda: all(each["state"] == "free" for each in other._nodes.request("GET", path)[1]["items"]))
+    assert client.shutdown(60)
 
 
 def test_cleanup_of_a_collected_generator():

@@ -137,7 +137,7 @@ async def test_blocked_loop():
             pass
 
     h.lock(B).acquire().release()
-    tasks = [asyncio.ensure_future(work(f"{A}/{number}")) for number in range(200)]
+    tasks = [asyncio.ensure_future(work(f"{A}/{number}")) for number in range(300)]
     await asyncio.sleep(0)
     until(lambda: any(view(f"{A}/{number}")["holders"] for number in range(200)))
     with h.lock(B, wait=0):
@@ -154,7 +154,7 @@ async def test_long_queue_of_try_locks():
         time.sleep(0.2 if request.path.endswith(":acquire") else 0)
         return send(pool, origin, tls, request, tick)
 
-    _http.Pool.send = send_slowly
+    _http.Pool.send, client._nodes.can_batch = send_slowly, lambda: False
     await asyncio.gather(*(client.lock(f"{A}/{number}", wait=0).acquire_async() for number in range(480)))
 
 
