@@ -107,6 +107,11 @@ def warn_in_background(message: str, *arguments: object) -> None:
         _log_writer.get().submit(lambda: context.run(logger.warning, message, *arguments))
 
 
+def is_observed(hook: Hook | None) -> bool:
+    """Whether an event other than a loss is worth creating."""
+    return hook is not None or logger.isEnabledFor(logging.DEBUG)
+
+
 def emit(hook: Hook | None, event: LockEvent, is_background: bool = False) -> None:
     if event.kind == "lost":
         warn = warn_in_background if is_background else logger.warning

@@ -19,7 +19,7 @@ from ._batches import Operation
 from ._clock import monotonic, now
 from ._concurrency import AwaitableEvent, Job
 from ._errors import Json, expect_success, lost_error
-from ._events import CallEvent, Hooks, LockEvent, call_hook, emit
+from ._events import CallEvent, Hooks, LockEvent, call_hook, emit, is_observed
 from ._fork import PerProcess, detect_fork, inherited_reason
 from ._loss import CLOSED, NOT_ACQUIRED, RELEASED, Loss
 from ._outcomes import has_term_failed, outcome_of
@@ -359,7 +359,7 @@ class Hold:
 
     def _begin(self, grant: Grant, waited: float) -> None:
         """Takes over a grant, on the caller's thread or task. Raises LockLost if it has already ended."""
-        view, names = grant.view, {trim(name) for name in self._state.target.names}
+        view = grant.view
         resources = view["resources"]
         self.sequencers = {resource_name(each): each.get("sequencer") for each in resources}
         self.sequencer, self.notes, self._revision = (
@@ -368,9 +368,9 @@ class Hold:
             view["revision"],
         )
         # A named holder's existing hold may cover more than this call requested.
-        self.slots = [
-            slot for each in resources if resource_name(each) in names for slot in each.get("slots", [])
-        ]
+        for each in resources:
+            if "slots" in each and resource_name(each) in map(trim, self._state.target.names):
+                self.slots += each["slots"]
         if not grant.claim.is_own:
             self._permits_owner = None
         self._waited, self._granted_at = waited, monotonic()
@@ -379,7 +379,8 @@ class Hold:
         if loss is not None:
             raise lost_error(self.name, loss.message)
         self.fence = view["fence"]
-        emit(self._state.hooks.on_lock, LockEvent("granted", self.name, self.fence, waited))
+        if is_observed(self._state.hooks.on_lock):
+            emit(self._state.hooks.on_lock, LockEvent("granted", self.name, self.fence, waited))
         self._unreported.append(contextvars.copy_context())
         if self._why is not None:  # Lost while the hook ran.
             self._report_end(self._why)
@@ -446,6 +447,8 @@ class Hold:
         try:
             context = self._unreported.pop()
         except IndexError:
+            return
+        if loss is None and not is_observed(self._state.hooks.on_lock):
             return
         kind: Literal["released", "lost"] = "released" if loss is None else "lost"
         held, reason = monotonic() - self._granted_at, None if loss is None else loss.message

@@ -28,10 +28,8 @@ class Caller(NamedTuple):
 
 
 def current_caller() -> Caller:
-    try:
-        return Caller(threading.get_ident(), asyncio.current_task())
-    except RuntimeError:  # No event loop runs on this thread.
-        return Caller(threading.get_ident(), None)
+    loop = asyncio._get_running_loop()  # Unlike the alternatives, it raises no exception, which is slow.
+    return Caller(threading.get_ident(), None if loop is None else asyncio.current_task(loop))
 
 
 class Registry(Generic[H]):

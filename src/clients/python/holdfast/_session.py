@@ -180,7 +180,7 @@ class Session:
             return claim.loss
         if self.is_over:
             return self.end_reason or self.lapse()
-        return claim.until_reason if now() >= claim.until else None
+        return claim.until_reason if claim.until < math.inf and now() >= claim.until else None
 
     def lapse(self, summary: str = "its lease has expired") -> Loss:
         return Loss(f"{summary}: {self._history.explain(now())}")
