@@ -332,7 +332,8 @@ class _Call:
         self._is_past_deadline, name = True, self._lock.name
         if self._has_waited:
             raise NotAcquired("wait-timeout", f"{name} was not acquired within its deadline")
-        raise Unavailable("unavailable", f"no node served the acquire of {name} within its deadline")
+        text = f"no node served the acquire of {name} within its deadline"
+        raise Unavailable("unavailable", "; ".join([text, *self._runtime._nodes.list_failures()]))
 
     def begin_pause(self, pause: Pause) -> float | None:
         """Reports the first wait for a holder, and returns how long the pause may last."""

@@ -125,6 +125,11 @@ class Nodes:
         reply = self._call(request, cluster, timeout, stop, submission, spent)[1]
         return reply.status, reply.body
 
+    def list_failures(self) -> list[str]:
+        """Describes the latest try at each address where it has failed."""
+        failed = self._routing.get().transport.table.ranked(lambda each: each.state >= State.FAILED)
+        return [each.failure for each in failed if each.failure]
+
     def can_batch(self) -> bool:
         best = self._routing.get().transport.table.candidates(False)[0]
         return best.state is State.UP and monotonic() >= best.batch_at
