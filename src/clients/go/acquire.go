@@ -10,8 +10,12 @@ import (
 	"time"
 )
 
-// claimWaitMax is the longest wait that the API allows for one claim. A call that waits longer sends another claim.
-const claimWaitMax = 24 * time.Hour
+const (
+	// claimWaitMax is the longest wait that the API allows for one claim. A call that waits longer sends another claim.
+	claimWaitMax = 24 * time.Hour
+	// spentWaitTimeout is the deadline of a call whose MaxWait has no time left.
+	spentWaitTimeout = 100 * time.Millisecond
+)
 
 // Lock waits until the lock is held. If ctx ends first, the client leaves the queue, and the error names the holder and wraps ctx.Err().
 // Once Lock has returned, ctx has no effect on the lock.
@@ -77,10 +81,14 @@ func (c *Client) acquireSpec(ctx context.Context, spec *claimSpec, wait time.Dur
 	}
 	defer c.drain.add(-1)
 	a := &acquisition{claimSpec: spec, client: c, wait: wait}
-	if spec.maxWait != nil && *spec.maxWait <= 0 {
+	if spec.maxWait != nil && *spec.maxWait == 0 {
 		a.wait = 0
 	} else if spec.maxWait != nil {
-		limited, cancel := context.WithTimeout(ctx, *spec.maxWait)
+		limit := *spec.maxWait
+		if limit < time.Millisecond {
+			a.wait, limit = 0, spentWaitTimeout
+		}
+		limited, cancel := context.WithTimeout(ctx, limit)
 		defer cancel()
 		ctx = limited
 	}
@@ -137,6 +145,8 @@ func (a *acquisition) failure(ctx context.Context, err error) error {
 		err = ErrClosed
 	case ctx.Err() != nil && a.blocked != nil:
 		a.blocked.cause, err = contextError(ctx), a.blocked
+	case ctx.Err() == context.DeadlineExceeded && (err == ctx.Err() || err == context.Cause(ctx)):
+		err = fmt.Errorf("%w: no node has responded yet (%w)", ErrUnavailable, contextError(ctx))
 	case ctx.Err() != nil && !errors.Is(err, ctx.Err()):
 		err = fmt.Errorf("%w (%w)", err, ctx.Err())
 	}

@@ -62,7 +62,7 @@ func Slots() LockOption {
 }
 
 // MaxWait limits the wait for the lock as a context's deadline does, but not the work of WithLock or Once. With 0, the call returns
-// ErrLocked instead of waiting.
+// ErrLocked instead of waiting. So it does with any other value below 1 ms, such as a spent time budget, but then has a deadline of 100 ms.
 func MaxWait(most time.Duration) LockOption { return func(spec *claimSpec) { spec.maxWait = &most } }
 
 // OverdueAfter makes the exclusive lock of WithLock, Once or OnceNewer a monitored job, which is overdue after this long without a success
