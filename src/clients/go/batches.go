@@ -20,6 +20,8 @@ const (
 	batchBytesMax      = 64 << 10
 	// batchGapMax limits how long a try waits for the requests in flight. The gap starts at 2 ms, and doubles with each of them.
 	batchGapMax = 256 * time.Millisecond
+	// batchPause is how long an address gets no batch after something other than a node has responded to one.
+	batchPause = 10 * time.Second
 )
 
 // errUnbatched means that a node or gateway does not accept the batch, but may accept its operations alone.
@@ -28,6 +30,7 @@ var errUnbatched = errors.New("the batch was rejected")
 type batches struct {
 	mutex     sync.Mutex
 	pipelines map[pipelineKey]*pipeline // Those with requests in flight.
+	pausedAt  sync.Map                  // By address.
 }
 
 // pipelineKey is what the operations of a batch have in common.
@@ -66,7 +69,9 @@ type member struct {
 // sendBatchable is like send. If no other request of its lane is in flight, the try is sent at once, and alone.
 func (t *transport) sendBatchable(ctx context.Context, to destination, r request, token string, timeout time.Duration) (response, error) {
 	key := pipelineKey{to.base, to.clusterID, token, r.lane()}
-	if t.batches.startAlone(key) {
+	if at, ok := t.batches.pausedAt.Load(to.base); ok && time.Since(at.(time.Time)) < batchPause {
+		return response{}, errUnbatched
+	} else if t.batches.startAlone(key) {
 		defer t.endBatch(key)
 		return t.send(ctx, to, r, token, timeout)
 	}
@@ -206,6 +211,9 @@ func (t *transport) sendBatch(key pipelineKey, b *batch) (func(int) (response, e
 	whole, err := t.send(b.ctx, to, r, key.token, outageTimeout)
 	if len(b.members) == 1 {
 		return func(int) (response, error) { return whole, nil }, err
+	} else if err == nil && whole.node == "" { // A gateway may have no route for batches.
+		t.batches.pausedAt.Store(key.base, time.Now())
+		return nil, errUnbatched
 	} else if key.priority == reserved && whole.Code == "overloaded" { // A node that has no capacity for the batch still has some for a release.
 		return nil, errUnbatched
 	}
@@ -214,7 +222,7 @@ func (t *transport) sendBatch(key pipelineKey, b *batch) (func(int) (response, e
 
 // resultOf returns what one of a batch's operations would have got alone.
 func (whole response) resultOf(i, count int) (response, error) {
-	if whole.status != http.StatusOK || whole.node == "" {
+	if whole.status != http.StatusOK {
 		isForAll := whole.status == http.StatusTemporaryRedirect || whole.status == http.StatusUnauthorized ||
 			whole.status == http.StatusMisdirectedRequest || isTransientStatus(whole.status)
 		if !isForAll {
