@@ -207,10 +207,10 @@ func (a *acquisition) attempt(ctx context.Context, s *session, p *place) (*Lock,
 	s.addAcks(body)
 	sent := a.client.clock.now()
 	last, err := s.request(ctx, r)
-	if p.end(ctx, last); last.isUnapplied {
+	if p.end(ctx, last); last.verdict != final {
 		s.restoreAcks(body)
 	}
-	isRejected := last.isUnapplied || last.Code != "" && hasCode(err, last.Code) && last.Code != "internal" && !last.isRetried
+	isUnapplied := last.isUnapplied
 	if err == nil && last.State == "waiting" {
 		a.reportWait(ctx, last.claimView)
 		last, err = l.awaitDecision(ctx, last.Revision)
@@ -224,7 +224,7 @@ func (a *acquisition) attempt(ctx context.Context, s *session, p *place) (*Lock,
 		}
 	}
 	s.forget(l)
-	if isRejected || err == nil || a.client.isNamed() {
+	if isUnapplied || err == nil || a.client.isNamed() {
 		// A named holder's claim is not released, because its other clients may be using it. If it is still waiting, the cluster cancels it
 		// once it is no longer polled.
 		s.disown(l)

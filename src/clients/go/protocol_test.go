@@ -179,3 +179,33 @@ func TestAloneWithdrawsAnAcquireThatIsCanceledInFlight(t *testing.T) {
 	}
 	until(isReleased.Load)
 }
+
+func TestAloneWithdrawsAFailedClaimUnlessItsOnlyTryWasRejected(t *testing.T) {
+	t.Parallel()
+	overloaded, forbidden := object{"status": 503, "code": "overloaded"}, object{"status": 403, "code": "forbidden"}
+	for _, each := range []struct {
+		tries       []object
+		isWithdrawn bool
+	}{
+		{[]object{forbidden}, false},
+		{[]object{overloaded, forbidden}, true},
+		{[]object{{"status": 500, "code": "internal"}}, true},
+	} {
+		var tries atomic.Int32
+		var isReleased atomic.Bool
+		responses := each.tries
+		client := scriptedClient(t, script{
+			"/v1/claims": func(*Client, object) object { return responses[min(int(tries.Add(1)), len(responses))-1] },
+			"/s_1":       func(*Client, object) object { isReleased.Store(true); return nil },
+		})
+
+		_, err := client.Lock(background, "a")
+
+		if each.isWithdrawn {
+			until(isReleased.Load)
+		}
+		if isOnlyTry := tries.Load() == 1; err == nil || !each.isWithdrawn && isOnlyTry && isReleased.Load() {
+			t.Error(responses, err)
+		}
+	}
+}

@@ -142,7 +142,7 @@ func (s *session) addAcks(body map[string]any) {
 	}
 }
 
-// restoreAcks keeps those of a request that no node has applied, for the next request.
+// restoreAcks keeps those of a request that got no final response, for the next request.
 func (s *session) restoreAcks(body map[string]any) {
 	acks, _ := body["acks"].([]int64)
 	s.mutex.Lock()
