@@ -48,6 +48,7 @@ final class Dispatcher {
   private final Cluster cluster;
   private final Map<Lane, Backlog> backlogs = new EnumMap<>(Lane.class);
   private int batchesInFlight;
+  private long lastSentAt;
   private long lastBatchMs;
   private boolean isDrainScheduled;
   /** The number of recent concurrent callers, which is the size worth lingering for. */
@@ -109,7 +110,7 @@ final class Dispatcher {
     if (batchesInFlight < BATCHES_MAX / 2) {
       return batchesInFlight == 0 ? LINGER_MS : BEHIND_BATCH_MS;
     }
-    return Math.max(BEHIND_BATCH_MS, lastBatchMs / BATCHES_MAX);
+    return Math.max(BEHIND_BATCH_MS, lastSentAt + lastBatchMs / (BATCHES_MAX - 1) - Clock.now());
   }
 
   private int batchableCount() {
@@ -170,6 +171,7 @@ final class Dispatcher {
     }
     batchesInFlight++;
     long sentAt = Clock.now();
+    lastSentAt = sentAt;
     Runnable done = () -> {
       lastBatchMs = Clock.now() - sentAt;
       batchesInFlight--;
