@@ -1,13 +1,17 @@
 /** Tokens and CAs: every client reads them alike, and sends a token in plaintext only when told to. */
+import { once } from "node:events";
 import { appendFileSync, readFileSync, renameSync, writeFileSync } from "node:fs";
+import { type AddressInfo, connect } from "node:net";
 import { join } from "node:path";
-import { rootCertificates } from "node:tls";
+import { pipeline } from "node:stream";
+import { createServer, rootCertificates } from "node:tls";
 import { expect } from "vitest";
 import { Cluster, holdfast } from "../../support/cluster.ts";
 import { claimsAt, issuerConfig, Signer } from "../../support/jwt.ts";
+import { type Issued, OpensslCa } from "../../support/openssl.ts";
 import { pause } from "../../support/wait.ts";
 import { type Driver, succeeded } from "../driver.ts";
-import type { Scenario, Scene } from "../scene.ts";
+import { type Scenario, type Scene, startCluster } from "../scene.ts";
 
 const signer = new Signer("conformance");
 
@@ -28,12 +32,8 @@ async function startSecuredCluster(): Promise<Cluster> {
 async function issueToken(scene: Scene, fields: object = {}): Promise<string> {
   const file = join(scene.cluster.directory, "worker.token");
   const body = { grants: [{ role: "acquire", names: scene.prefix }], newSecret: true, ...fields };
-  // A new cluster rejects tokens until it has raised its version.
-  await scene.until("a token", async () => {
-    const { token } = await scene.operator.request("PUT", "tokens/worker", body);
-    if (token !== undefined) writeFileSync(file, `${token}\n`);
-    return token !== undefined;
-  });
+  const { token } = await scene.operator.request("PUT", "tokens/worker", body);
+  writeFileSync(file, `${token}\n`);
   return file;
 }
 
@@ -42,9 +42,7 @@ const jwtLifeMs = 3_000;
 /** Lets the issuer's JWTs acquire the scenario's locks. Returns a token file, and a function that replaces it. */
 async function admitJwts(scene: Scene) {
   const grants = [{ role: "acquire", names: scene.prefix }];
-  await scene.until("the issuer's token", async () => {
-    return "grants" in (await scene.operator.request("PUT", "tokens/ci.12.deploy", { grants }));
-  });
+  await scene.operator.request("PUT", "tokens/ci.12.deploy", { grants });
   const tokenFile = join(scene.cluster.directory, "jwt");
   const supply = (text: string): string => {
     writeFileSync(`${tokenFile}.new`, text);
@@ -167,6 +165,34 @@ export const credentials: readonly Scenario[] = [
           new RegExp(`${file}.* save it as UTF-8`),
         );
       }
+    },
+  },
+  {
+    title: "trusts an intermediate CA without its root, but not a sibling of it",
+    needs: ["tls"],
+    cluster: () => startCluster(1),
+    async run(scene) {
+      const openssl = new OpensslCa(scene.cluster.directory);
+      const root = openssl.authority("Root");
+      const [issuing, sibling] = [
+        openssl.authority("Issuing", { by: root }),
+        openssl.authority("Other", { by: root }),
+      ];
+      const { key, certificate } = openssl.leaf("IP:127.0.0.1", { by: issuing });
+      const { port } = new URL(scene.cluster.urls[0] ?? "");
+      const terminator = createServer({ key, cert: certificate + issuing.certificate }, (socket) =>
+        pipeline(socket, connect(Number(port), "127.0.0.1"), socket, () => undefined),
+      );
+      await once(terminator.listen(0, "127.0.0.1"), "listening");
+      scene.defer(() => terminator.close());
+      const HOLDFAST_ENDPOINTS = `https://127.0.0.1:${(terminator.address() as AddressInfo).port}`;
+      const lockWith = async ({ certificate: HOLDFAST_CA }: Issued) => {
+        const { client } = await scene.client({ environment: { HOLDFAST_ENDPOINTS, HOLDFAST_CA } });
+        return client.request(scene.name("a")).reply;
+      };
+
+      expect(await lockWith(sibling)).toHaveProperty("error");
+      expect(await lockWith(issuing)).toHaveProperty("fence");
     },
   },
   {

@@ -3,7 +3,6 @@ import { expect } from "vitest";
 import { succeeded } from "../driver.ts";
 import { Gateway, problem } from "../gateway.ts";
 import { rememberedClaims, type Scenario, type Scene } from "../scene.ts";
-import { untilJobsAreSupported } from "./outcomes.ts";
 
 const grant = /"state":"held"/;
 
@@ -148,7 +147,6 @@ export const lostResponses: readonly Scenario[] = [
     title: "acknowledges releases and rejections, also beside a long hold, so that the cluster forgets them",
     // Only a library sends several claims in one session.
     needs: ["outcomes", "callbacks"],
-    prepare: untilJobsAreSupported,
     async run(scene) {
       const { operator } = scene;
       const [{ client }, { client: other }] = [await scene.client(), await scene.client()];

@@ -7,13 +7,6 @@ import { longTtlMs, type Scenario, type Scene, shortTtlMs } from "../scene.ts";
 
 const monitored = { overdueAfterMs: 3_600_000 };
 
-/** A new cluster drops outcomes until it has raised its version. */
-export function untilJobsAreSupported(scene: Scene): Promise<void> {
-  return scene.until("support for jobs", async () => {
-    return "removed" in (await scene.operator.request("DELETE", "jobs/none"));
-  });
-}
-
 async function runWork(
   scene: Scene,
   client: Driver,
@@ -57,7 +50,6 @@ export const outcomes: readonly Scenario[] = [
   {
     title: "reports one outcome for each callback, monitors a job, and campaigns as a standby",
     needs: ["outcomes"],
-    prepare: untilJobsAreSupported,
     async run(scene) {
       const { client } = await scene.client();
 
@@ -87,7 +79,6 @@ export const outcomes: readonly Scenario[] = [
     // These cases are a library's. Every hold of `holdfast run` has a command, whose exit is its outcome.
     title: "reports no outcome for a plain hold or a resignation, and a close as a shutdown",
     needs: ["outcomes", "callbacks"],
-    prepare: untilJobsAreSupported,
     async run(scene) {
       const { client } = await scene.client();
 
@@ -105,7 +96,6 @@ export const outcomes: readonly Scenario[] = [
   {
     title: "reports the outcome of each step under a named holder's hold, which continues",
     needs: ["outcomes", "named"],
-    prepare: untilJobsAreSupported,
     async run(scene) {
       const { client } = await scene.client({ as: scene.name("pipeline") });
 
@@ -120,7 +110,6 @@ export const outcomes: readonly Scenario[] = [
   {
     title: "runs a scheduled job once per time, stores its error, and rejects an invalid schedule",
     needs: ["outcomes"],
-    prepare: untilJobsAreSupported,
     async run(scene) {
       const { client } = await scene.client();
       const now = new Date();
@@ -152,7 +141,6 @@ export const outcomes: readonly Scenario[] = [
   {
     title: "counts no canceled job as a success, and runs it again",
     needs: ["outcomes", "cancel"],
-    prepare: untilJobsAreSupported,
     async run(scene) {
       const { client } = await scene.client();
 
@@ -169,7 +157,6 @@ export const outcomes: readonly Scenario[] = [
   {
     title: "fails a scheduled call as superseded if a later time has started or succeeded",
     needs: ["outcomes"],
-    prepare: untilJobsAreSupported,
     async run(scene) {
       const { operator } = scene;
       const { client } = await scene.client();
@@ -196,7 +183,6 @@ export const outcomes: readonly Scenario[] = [
   {
     title: "waits for a new cluster to raise its version, and starts no job at an old one",
     needs: ["once", "callbacks"],
-    prepare: untilJobsAreSupported,
     async run(scene) {
       const tooLow = problem(409, "config-conflict", { reason: "version" });
       const rejections = [tooLow, problem(422, "invalid", { errors: [{ path: "/once", unknown: true }] })];
@@ -218,7 +204,6 @@ export const outcomes: readonly Scenario[] = [
   {
     title: "names the upgrade if a node does not know a scheduled call's fields",
     needs: ["once", "callbacks"],
-    prepare: untilJobsAreSupported,
     async run(scene) {
       const unknown = (path: string) => problem(422, "invalid", { errors: [{ path, unknown: true }] });
       const { client, gateway } = await Gateway.start(scene);
@@ -234,7 +219,6 @@ export const outcomes: readonly Scenario[] = [
   {
     title: "records a killed step as lost, while another step keeps the hold and succeeds",
     needs: ["outcomes", "named", "callbacks"],
-    prepare: untilJobsAreSupported,
     async run(scene) {
       const [killed, other] = await Promise.all([
         beginStep(scene, shortTtlMs, { via: "lock", ...monitored }),
@@ -254,7 +238,6 @@ export const outcomes: readonly Scenario[] = [
   {
     title: "renews a step's lease early, so that a later parallel step does not count as its retry",
     needs: ["outcomes", "named", "callbacks"],
-    prepare: untilJobsAreSupported,
     async run(scene) {
       const killed = await beginStep(scene, longTtlMs, { via: "lock", ...monitored });
       const later = await beginStep(scene, longTtlMs, { via: "lock", ...monitored });
@@ -277,7 +260,6 @@ export const outcomes: readonly Scenario[] = [
   {
     title: "waits as a standby only for a monitored job with a key",
     needs: ["outcomes"],
-    prepare: untilJobsAreSupported,
     async run(scene) {
       const { client } = await scene.client();
       const calls = {
@@ -303,7 +285,6 @@ export const outcomes: readonly Scenario[] = [
   {
     title: "reports nothing for a job that never gets its guard lock, and waits for that as a standby",
     needs: ["outcomes", "named"],
-    prepare: untilJobsAreSupported,
     async run(scene) {
       const job = { name: scene.name("job"), via: "once", ...monitored };
       const guard = `${job.name}#once`;
@@ -341,7 +322,6 @@ export const outcomes: readonly Scenario[] = [
   {
     title: "reports monitored work that releases its hold early",
     needs: ["outcomes", "callbacks"],
-    prepare: untilJobsAreSupported,
     async run(scene) {
       const { client } = await scene.client();
 
