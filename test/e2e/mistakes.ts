@@ -481,9 +481,9 @@ const alone: readonly Mistake[] = [
   }),
   inFile("binary.yaml", {
     mistake: "a binary file as the cluster file",
-    wrong: "cannot be read (it is not valid UTF-8)",
+    wrong: "is not valid UTF-8",
     where: "$binary.yaml: ",
-    remedy: "specify a cluster file",
+    remedy: "save it as UTF-8",
   }),
   inFile("unclosed.yaml", {
     mistake: "invalid YAML in the cluster file",

@@ -18,8 +18,7 @@ import { bootstrappedIdentity, heartbeat, helloOf, newIdentity } from "./net.ts"
 beforeEach(() => void vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"] }));
 afterEach(() => void vi.useRealTimers());
 
-const helloFrom = (name: string, protocolMinor = 1) =>
-  helloOf(bootstrappedIdentity(name, ["n1", "n2", "n3"]), { protocolMinor });
+const helloFrom = (name: string) => helloOf(bootstrappedIdentity(name, ["n1", "n2", "n3"]));
 const hello = Uint8Array.from(encodeHello(helloFrom("n2")));
 const rejection = Uint8Array.from(encodeRejection(createRejection("protocol", "no")));
 const raft = Uint8Array.from(encodeMessage(heartbeat(1)));

@@ -88,7 +88,7 @@ export function helloOf(identity: Identity, more: Partial<Hello> = {}): Hello {
     revision: 0,
     speaksTls: false,
     takesClients: true,
-    protocolMinor: 0,
+    protocolMinor: 3,
     release: undefined,
     ...more,
   };

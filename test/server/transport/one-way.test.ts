@@ -77,7 +77,7 @@ describe("a member that cannot dial its peer", () => {
     const members = await freeAddresses(names);
     const n1 = await startMember(identityOf("n1"), members);
     const n2 = n1.transport.peers()[0]?.member as string;
-    const hello = encodeHello(helloOf(identityOf("n2"), { protocolMinor: 1 }));
+    const hello = encodeHello(helloOf(identityOf("n2")));
     const frames: string[] = [];
     const linkOf = (name: string, socket: Socket) =>
       new Link(socket, defaultLimits, { frame: (kind) => frames.push(`${name} ${kind}`), closed: () => {} });

@@ -238,12 +238,13 @@ describe("forwarded client messages", () => {
     const messages = ["first", "ü".repeat(300_000), "last"];
 
     expect(n1.transport.isConnected(n2.id)).toBe(true);
-    const isSent = messages.map((text) => n1.transport.sendProxied(n2.id, text));
+    // A paced link accepts no further message while one waits for its window.
+    for (const text of messages) await until(() => n1.transport.sendProxied(n2.id, text));
     await until(() => n2.ofClients.length === 3);
     await n2.transport.close();
 
     await until(() => n1.cut.includes(n2.id) && n2.cut.includes(n1.id));
-    expect([isSent, n2.ofClients]).toEqual([[true, true, true], messages]);
+    expect(n2.ofClients).toEqual(messages);
     expect(n1.transport.isConnected(n2.id)).toBe(false);
   });
 });
@@ -256,7 +257,7 @@ it("forwarded client messages cannot crowd Raft messages out of the send queue",
 
   const isSent = [1, 2].map(() => n1.transport.sendProxied(n2.id, "x".repeat(5_000_000)));
   n1.transport.send(n2.id, heartbeat(1));
-  await until(() => n2.received.length === 1);
+  await until(() => n2.received.length === 1 && n2.ofClients.length > 0);
 
   expect([isSent, n2.ofClients.length]).toEqual([[true, false], 1]);
   expect(n1.transport.sendProxied(n2.id, "again")).toBe(true);
@@ -677,7 +678,7 @@ describe("membership changes over TCP", () => {
     const n1 = await startMember(founded("n1"), [n1At]);
     const n2 = await startFakeMember(members, "n2");
     const calling = await dialAs(members, "n2", "n1", { peer: `127.0.0.1:${n2At.port}` }, n1At);
-    await until(() => isConnected(n1, "n2"));
+    await until(() => isConnected(n1, "n2") && n2.hasResponded);
     n1.transport.setMembers(membersAt(8, ids.n1, ids.n2));
 
     // Drop n1's outbound connection. The inbound one stays open.
