@@ -4,7 +4,6 @@
  * which gives the holder time to learn of the loss. A barrier left by a shared hold blocks only exclusive
  * claims. See Guarantees §4 and §5.
  */
-
 import { assert, present } from "../../base/assert.ts";
 import { countBarrier } from "./limits/memory-usage.ts";
 import { addTokenUsage } from "./limits/quotas.ts";

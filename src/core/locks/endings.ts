@@ -4,7 +4,6 @@
  * them after handling all of this step's expirations. See Guarantees §1 rules 4 and 6, §3 (no ghost grants)
  * and §4 (lock-delay, hand-back).
  */
-
 import { assert, present } from "../../base/assert.ts";
 import { raiseBarrier } from "./barriers.ts";
 import type { JobReport } from "./commands.ts";

@@ -3,7 +3,6 @@
  * granted while a barrier blocks it. Every queue scan first ends the expired claims, because the deadline
  * sweep may have stopped early. See Guarantees §1 rule 4, §3–5.
  */
-
 import { assert } from "../../base/assert.ts";
 import { barrierMode, freePermits } from "./barriers.ts";
 import { Heap } from "./collections/heap.ts";

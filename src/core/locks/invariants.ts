@@ -3,7 +3,6 @@
  * tests and the simulator. Cheap invariants are asserted where they could be violated (`grants.ts`). The
  * numbers refer to docs/concepts/guarantees.md.
  */
-
 import { assert } from "../../base/assert.ts";
 import { barrierEnd } from "./barriers.ts";
 import { isLinked } from "./deadlocks/wait-index.ts";

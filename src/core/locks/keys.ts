@@ -4,7 +4,6 @@
  * that never ends. A key's value is its hold's metadata, and its lease is the hold's `maxHoldMs`
  * (docs/reference/redis.md).
  */
-
 import { assert, present } from "../../base/assert.ts";
 import { trimName } from "../../base/trim-name.ts";
 import { newClaim } from "./claims.ts";

@@ -11,7 +11,6 @@
  * Pure and deterministic: the same entries produce byte-identical state on every replica (Guarantees rules 4,
  * 7, I12). It reads no clock, randomness or configuration, only the entry and the state.
  */
-
 import { assert, present, unreachable } from "../../base/assert.ts";
 import { compareStrings } from "../../base/order.ts";
 import { acquire, cancel, release, shrink } from "./claims.ts";

@@ -1,7 +1,6 @@
 /**
  * Resolves a name with surrounding whitespace to its lock or semaphore (docs/reference/http-api.md, Names).
  */
-
 import { trimName } from "../../base/trim-name.ts";
 import type { Command } from "./commands.ts";
 import { oldRulesOf } from "./old-rules.ts";

@@ -3,7 +3,6 @@
  * nor expire a session (etcd #12528, #15247), because these operations take effect only through applied log
  * entries. See Guarantees §1 rules 3–6, §2.
  */
-
 import { present } from "../../base/assert.ts";
 import { acknowledgeEnd, clearHandBack, confirmStep, extendHandBack } from "./barriers.ts";
 import {

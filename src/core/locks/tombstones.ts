@@ -2,7 +2,6 @@
  * Remembers ended sessions. A named holder with an unacknowledged loss is kept apart from the others,
  * for as long as its next step can come, so that no number of other sessions can displace it. See Guarantees §2, §9.
  */
-
 import { present } from "../../base/assert.ts";
 import { countSession, countTombstone, realmOfSession } from "./limits/memory-usage.ts";
 import { oldRulesOf } from "./old-rules.ts";

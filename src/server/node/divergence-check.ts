@@ -8,7 +8,6 @@
  * it also covers the whole of a small state, whose snapshots come from memory and so would preserve a fault. The
  * snapshots of a large state are rebuilt from the log.
  */
-
 import { createHasher, type Hasher } from "../../base/hash.ts";
 import type { TallyMessage } from "../../core/codec/message.ts";
 import { oldRulesOf } from "../../core/locks/old-rules.ts";

@@ -3,7 +3,6 @@
  * leader's own proposals. There is one instance per leader term. When the term ends, all pending requests get
  * a response and the instance is discarded.
  */
-
 import { assert } from "../../base/assert.ts";
 import { commandBytesMax, decodeCommand, encodeStamped } from "../../core/codec/command.ts";
 import { DecodeError } from "../../core/codec/entry.ts";

@@ -2,7 +2,6 @@
  * The state's memory budget: what counts against it, whose proposals fit, and when ended claims give way. Only the
  * leader enforces it; followers apply everything.
  */
-
 import type { KeyChange } from "../../core/locks/commands.ts";
 import { forgetCountMax, oldestForgettable } from "../../core/locks/limits/forget-claims.ts";
 import {

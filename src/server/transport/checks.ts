@@ -5,7 +5,6 @@
  * reported as durable. See docs/internals/decisions.md#5-membership and Raft §3.8 (what must survive a
  * restart).
  */
-
 import { type Identity, identityMember, isMember, memberName } from "../../base/identity.ts";
 import { floorVersion } from "../../core/locks/old-rules.ts";
 import type { HandshakeRejectionCode, TransportRejection } from "./contract.ts";

@@ -4,7 +4,6 @@
  * the environment. Files are reloaded when they change, because a process may outlive its certificates and
  * tokens.
  */
-
 import { X509Certificate } from "node:crypto";
 import type { SecureContextOptions } from "node:tls";
 import { extractCertificates } from "./certificates.ts";

@@ -2,7 +2,6 @@
  * Combines the reports on a hold into one, for its history record. Also counts the runs of a job that no attempt
  * ID declares: the attempts of older clients, whose ends are inferred from the hold, and manual runs in old versions.
  */
-
 import { isUnsuccessful } from "../../../base/job-outcomes.ts";
 import type { JobReport } from "../commands.ts";
 import { oldRulesOf } from "../old-rules.ts";

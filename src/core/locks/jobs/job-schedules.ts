@@ -1,5 +1,4 @@
 /** Tracks the scheduled times for which a job has succeeded and is due. The leader computes the times themselves. */
-
 import type { Occurrence, ScheduledStart } from "../commands.ts";
 import { oldRulesOf } from "../old-rules.ts";
 import type { MachineState } from "../records.ts";

@@ -5,7 +5,6 @@
  * Deviates: a client lists its finished claims instead of its lowest unfinished one, because one long hold or
  * wait would keep all later claims remembered.
  */
-
 import { present } from "../../../base/assert.ts";
 import { ordinalOf, recordForgotten } from "../endings.ts";
 import { oldRulesOf } from "../old-rules.ts";

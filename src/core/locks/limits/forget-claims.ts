@@ -3,7 +3,6 @@
  * the command carries counts. `Session.forgottenUpTo` still rejects a delayed duplicate of a numbered claim. That of a
  * free-form claim is a new claim, which queues like any other (Guarantees §3).
  */
-
 import { present } from "../../../base/assert.ts";
 import type { ForgetClaimsCommand } from "../commands.ts";
 import { forgetBeyond, recordForgotten } from "../endings.ts";

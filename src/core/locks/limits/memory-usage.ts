@@ -5,7 +5,6 @@
  * strings can dominate the memory of a large state. The state therefore tracks their total length, and ended
  * claims drop their metadata.
  */
-
 import type { ClaimTerms, Metadata, UnstampedCommand } from "../commands.ts";
 import { keysLengthMax } from "../jobs/once-keys.ts";
 import { oldRulesOf } from "../old-rules.ts";

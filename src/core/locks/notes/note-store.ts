@@ -2,7 +2,6 @@
  * Storage for lock notes. Every change goes through this file, which keeps the cluster and per-token usage
  * counters up to date.
  */
-
 import { trimName } from "../../../base/trim-name.ts";
 import { withExtraKey } from "../jobs/once-keys.ts";
 import { noteBytes } from "../limits/memory-usage.ts";

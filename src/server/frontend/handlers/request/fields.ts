@@ -3,7 +3,6 @@
  * session, durations bounded by settings, and Unicode. Throws a ProblemError on invalid input. Checks that
  * depend on cluster state are left to the state machine.
  */
-
 import { type Caller, createRoleFilter } from "../../../../api/access.ts";
 import {
   claimIdRule,

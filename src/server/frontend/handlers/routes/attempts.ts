@@ -1,5 +1,4 @@
 /** A holder starts an attempt, and reports how it ended. */
-
 import { dueWithinMsDefault, punctualMsMax } from "../../../../api/names.ts";
 import type { ScheduleBody } from "../../../../api/schemas.ts";
 import type { AttemptStartView } from "../../../../api/types.ts";
