@@ -45,6 +45,8 @@ export class Gateway {
   /** The number of requests whose connection the client has closed before the response. */
   abandoned = 0;
   #url = "";
+  /** A slow request of the warm-up may have a duplicate that arrives later. */
+  #warmUpIds: readonly string[] = [];
   readonly #nodeUrls: readonly string[];
 
   constructor(nodeUrls: readonly string[]) {
@@ -68,14 +70,16 @@ export class Gateway {
       environment: { ...options.environment, HOLDFAST_ENDPOINTS: gateway.#url },
     });
     await scene.warmUp(client);
-    gateway.operations.length = 0;
+    gateway.#warmUpIds = gateway.operations.splice(0).map(({ claimId }) => claimId);
     return { client, gateway };
   }
 
   async #serve(incoming: IncomingMessage, outgoing: ServerResponse): Promise<void> {
     if (incoming.headers.upgrade !== undefined) return void outgoing.writeHead(400).end();
     const body = await text(incoming);
-    const operations = operationsIn(incoming, body);
+    const operations = operationsIn(incoming, body).filter(
+      ({ claimId }) => !this.#warmUpIds.includes(claimId),
+    );
     const forward = (): Promise<GatewayResponse> => this.#forward(incoming, body);
     this.operations.push(...operations);
     const isBatch = incoming.url === "/v1/batch";

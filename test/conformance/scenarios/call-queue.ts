@@ -181,7 +181,7 @@ export const callQueue: readonly Scenario[] = [
     },
   },
   {
-    title: "withdraws no claim that a node has only rejected as overloaded",
+    title: "withdraws no claim whose only try a node has rejected as overloaded",
     needs: ["cancel", "crowd"],
     async run(scene) {
       const { client, gateway } = await Gateway.start(scene);

@@ -5,7 +5,8 @@ import type { Place } from "./places.ts";
 export class Submission implements TryObserver {
   isCancelled = false;
   readonly #place: Place | undefined;
-  #inDoubt = 0;
+  #tries = 0;
+  #isRejected = false;
 
   constructor(place: Place | undefined) {
     this.#place = place;
@@ -19,22 +20,21 @@ export class Submission implements TryObserver {
     return this.#place?.idleMs ?? Infinity;
   }
 
-  /** False if no try was sent, or if a node has rejected each one as overloaded before it could apply it. */
+  /** False if no try was sent, or if the only one was rejected before a node could apply it. */
   get mayHaveApplied(): boolean {
-    return this.#inDoubt > 0;
+    return this.#tries > Number(this.#isRejected);
   }
 
-  /** The same for the tries other than the one that got the final response. */
   get hasOtherTries(): boolean {
-    return this.#inDoubt > 1;
+    return this.#tries > 1;
   }
 
   recordSent(): void {
-    this.#inDoubt++;
+    this.#tries++;
   }
 
   /** A long poll can get that response after its claim was applied. */
   recordOverloaded(isLongPoll: boolean): void {
-    if (!isLongPoll) this.#inDoubt--;
+    this.#isRejected = !isLongPoll;
   }
 }

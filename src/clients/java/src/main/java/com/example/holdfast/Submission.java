@@ -9,7 +9,8 @@ final class Submission {
   /** False for a try-lock or a nested call. */
   final boolean mayWait;
 
-  private int inDoubt;
+  private int tries;
+  private boolean isRejected;
 
   Submission(Places.Place place, boolean isTryLock) {
     this.place = place;
@@ -44,20 +45,20 @@ final class Submission {
   }
 
   void recordSent() {
-    inDoubt++;
+    tries++;
   }
 
   void recordOverloaded() {
-    inDoubt--;
+    isRejected = true;
   }
 
-  /** Returns false if no try was sent, or if a node has rejected each one as overloaded. */
+  /** Returns false if no try was sent, or if a node has rejected the only one as overloaded. */
   boolean mayHaveApplied() {
-    return inDoubt > 0;
+    return tries > (isRejected ? 1 : 0);
   }
 
-  /** The same for the tries before the one that got the final response. */
+  /** Returns true if other tries preceded the one that got the final response. */
   boolean mayHaveAppliedEarlier() {
-    return inDoubt > 1;
+    return tries > 1;
   }
 }
