@@ -27,6 +27,7 @@ _OPERATIONS_MAX = 128
 # How long operations wait for the requests in flight. It doubles with each of them, so a slow network gets
 # larger batches instead of more connections.
 _GAP_SECONDS, _GAP_DOUBLINGS_MAX = 0.001, 8
+_GAP_SECONDS_PER_OPERATION = 0.0005  # Many callers are limited by CPU time, which larger batches save.
 _UNDECIDED = (307, 401, 403, 408)  # Alone, the request may reach the leader, or get a new access token.
 
 
@@ -110,9 +111,10 @@ class Batcher:
             size = _OPERATIONS_MAX if self._may_batch and self._nodes.can_batch() else 1
             if size > 1 and self._in_flight:
                 gap = _GAP_SECONDS * 2 ** min(len(self._in_flight), _GAP_DOUBLINGS_MAX)
+                gap = max(gap, _GAP_SECONDS_PER_OPERATION * self._count_in_flight())
                 self._request_ended.wait_for(lambda: not self._in_flight, gap)
                 # Releases and nested acquires need no place, but must not flood a node either.
-                self._request_ended.wait_for(lambda: sum(self._in_flight.copy().values()) < PLACES)
+                self._request_ended.wait_for(lambda: self._count_in_flight() < PLACES)
             operations = [self._pending.popleft() for _ in range(min(size, len(self._pending)))]
             self._is_collecting = False
             if operations:  # Before the next sender looks.
@@ -121,6 +123,9 @@ class Batcher:
                 self._start_collecting()
         if operations:
             self._send(operations)
+
+    def _count_in_flight(self) -> int:
+        return sum(self._in_flight.copy().values())
 
     def _send(self, operations: list[Operation]) -> None:
         pause = 0.0

@@ -95,14 +95,21 @@ class Completion:
 
     is_done = False
     _waiter: Any = None  # A thread's lock or a task's future. It is set before `is_done` is read.
+    _is_relay = False  # Whether the waiter can be relied on to wake the next thread.
+    _others: collections.deque[Completion] | None = None  # Those whose threads have yet to be woken.
 
     def wait(self, timeout: float | None = None) -> bool:
         if not self.is_done:
             lock = threading.Lock()
             lock.acquire()
-            self._waiter = lock
-            if not self.is_done:
-                lock.acquire(True, -1 if timeout is None else timeout)
+            self._is_relay = threading.current_thread() is not threading.main_thread()  # It runs handlers.
+            try:
+                self._waiter = lock
+                if not self.is_done:
+                    lock.acquire(True, -1 if timeout is None else timeout)
+            finally:
+                self._waiter = None
+                _wake_next(self._others)
         return self.is_done
 
     async def wait_async(self, timeout: float | None = None) -> bool:
@@ -119,18 +126,32 @@ class Completion:
 
 
 def complete_all(completions: Iterable[Completion]) -> None:
-    """Wakes each event loop only once, because that is a system call."""
+    """Wakes each event loop once. Threads wake one another, so that they do not all contend for the GIL."""
+    threads: collections.deque[Completion] = collections.deque()
     futures: dict[asyncio.AbstractEventLoop, list[asyncio.Future[None]]] = {}
     for each in completions:
         each.is_done = True
         waiter = each._waiter
         if isinstance(waiter, asyncio.Future):
             futures.setdefault(waiter.get_loop(), []).append(waiter)
+        elif waiter is not None and each._is_relay:
+            each._others = threads
+            threads.append(each)
         elif waiter is not None:
             waiter.release()
+    _wake_next(threads)
     for loop, waiters in futures.items():
         with contextlib.suppress(RuntimeError):  # The loop is closed.
             loop.call_soon_threadsafe(_resolve, *waiters)
+
+
+def _wake_next(completions: collections.deque[Completion] | None) -> None:
+    """Skips the threads that have stopped waiting. Any other one calls this again."""
+    while completions:
+        with contextlib.suppress(IndexError):  # Another thread has taken the last one.
+            if (lock := completions.popleft()._waiter) is not None:
+                lock.release()
+                return
 
 
 class Job(Generic[T]):

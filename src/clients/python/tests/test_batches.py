@@ -201,3 +201,16 @@ def test_a_call_that_ends_without_its_place_leaves_the_queue() -> None:
         each.free(False)
 
     assert not places.queue.taken
+
+
+def test_wakes_every_thread_although_some_have_stopped_waiting() -> None:
+    completions = [_concurrency.Completion() for _ in range(12)]
+    with ThreadPoolExecutor(12) as pool:
+        assert not any(pool.map(lambda each: each.wait(0.01), completions[::3]))
+        waiting = [each for index, each in enumerate(completions) if index % 3]
+        waits = [pool.submit(each.wait, 60) for each in waiting]
+        until(lambda: all(each._waiter for each in waiting))
+
+        _concurrency.complete_all(completions)
+
+        assert all(each.result(30) for each in waits)
