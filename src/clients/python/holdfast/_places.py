@@ -73,14 +73,17 @@ class Submission:
     def __init__(self, place: Place | None) -> None:
         self.place = place  # None for a nested call.
         self.is_cancelled = False  # No further try may start.
-        self.in_doubt: set[object] = set()  # The tries that a node has not rejected as overloaded.
+        self.in_doubt: set[object] = set()  # All tries, except a first that was rejected as overloaded.
+        self._first: object = None
 
     def begin(self, attempt: object) -> bool:
         """Returns false if the try must not be sent. In this order, either side sees the other's write."""
+        self._first = self._first or attempt
         self.in_doubt.add(attempt)
         if self.is_cancelled:
             self.in_doubt.discard(attempt)
         return attempt in self.in_doubt
 
     def record_overloaded(self, attempt: object) -> None:
-        self.in_doubt.discard(attempt)
+        if attempt is self._first:
+            self.in_doubt.discard(attempt)
