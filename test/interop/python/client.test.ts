@@ -572,7 +572,7 @@ with Holdfast() as h:
 
   it("waits in `async with` without blocking the event loop, and cleans up after a cancelled task", async () => {
     const program = python(`
-import asyncio
+import asyncio, contextvars
 async def main():
     async with Holdfast() as h:
         lock, turns = h.lock("async"), []
@@ -585,7 +585,7 @@ async def main():
         await asyncio.gather(*(work() for _ in range(40)))
         print("turns", turns.count(True))
         async with lock:
-            waiting = asyncio.ensure_future(work())
+            waiting = contextvars.Context().run(asyncio.ensure_future, work())  # It must not inherit the hold.
             while seen()["queueLength"] == 0: await asyncio.sleep(0.01)
             waiting.cancel()
             await asyncio.wait([waiting])
