@@ -34,7 +34,9 @@ export async function withDeadline<T>(
 function errorAtDeadline({ wanted, deadlineMs }: AcquireRequest, progress: CallProgress): Error {
   const name = wantedName(wanted);
   if (progress.wasQueued) return new NotAcquiredError(name, { code: "wait-timeout" });
-  const why = `no node served the acquire of ${name} within its deadline of ${deadlineMs} ms`;
+  const { failureText } = progress.submission ?? {};
+  const cause = failureText === undefined ? "" : ` (${failureText})`;
+  const why = `no node served the acquire of ${name} within its deadline of ${deadlineMs} ms${cause}`;
   return progress.submission?.mayHaveApplied === true
     ? new IndeterminateError(`outcome unknown: ${why}`)
     : new UnavailableError(`the cluster is currently unavailable: ${why}`);

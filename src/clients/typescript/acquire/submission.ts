@@ -4,6 +4,7 @@ import type { Place } from "./places.ts";
 
 export class Submission implements TryObserver {
   isCancelled = false;
+  failureText: string | undefined;
   readonly #place: Place | undefined;
   #tries = 0;
   #isRejected = false;

@@ -118,6 +118,7 @@ export class SendLoop {
       if (failure.reason === "requests") time.limitSpent(request.observer?.idleMs ?? Infinity);
       const pauseMs = attempt.isAbandoned ? 0 : this.pauseMsAfter(failure);
       failures.add(address.url, failure, { isCutShort, hasResponded: addresses.respondedAtMs !== undefined });
+      if (request.observer) request.observer.failureText = (failures.mostInformative() ?? failure).text;
       const isPermanent = failures.haveAllFailedPermanently(addresses.usable.map(({ url }) => url));
       if (pauseMs >= time.leftMs || (!this.#isKeepAlive && (isPermanent || this.#isNothingListening()))) {
         if (fallback !== undefined) return fallback;

@@ -58,6 +58,8 @@ export interface TryObserver {
   readonly idleMs: number;
   /** True if no further try may start. Unlike an aborted signal, it lets the one in flight finish. */
   readonly isCancelled: boolean;
+  /** Describes the most informative failed try, for a deadline that ends the request. */
+  failureText: string | undefined;
   recordSent(): void;
   recordOverloaded(isLongPoll: boolean): void;
 }
