@@ -5,7 +5,6 @@
  * tokens.
  */
 import { X509Certificate } from "node:crypto";
-import type { SecureContextOptions } from "node:tls";
 import { extractCertificates } from "./certificates.ts";
 import { contentOf, reloadFile } from "./credential-files.ts";
 import type { ClientHttpResponse } from "./http-types.ts";
@@ -142,6 +141,9 @@ function validateToken(text: string): string | undefined {
 }
 
 /** Returns the TLS options for a result of `caFor`. Each of its certificates is a trust anchor, even an intermediate one. */
-export function trustOptions(ca: string | undefined): SecureContextOptions {
+export function trustOptions(ca: string | undefined): {
+  readonly ca?: string;
+  readonly allowPartialTrustChain?: true;
+} {
   return ca ? { ca, allowPartialTrustChain: true } : {};
 }
