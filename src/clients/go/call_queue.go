@@ -9,7 +9,7 @@ import (
 )
 
 const (
-	placesMax = 256
+	placesMax = 64
 	// giveUpValidity is how long a caller that gave up suggests that others will too.
 	giveUpValidity = time.Second
 	// oldestEvery gives one in this many places to the oldest call while the newest go first, so that it cannot starve.

@@ -101,7 +101,7 @@ def run_limits(_):
 
 @rule("call-queue/queue")
 def run_queue(given):
-    queue, calls, filled, chosen = CallQueue(), {}, [], []
+    queue, calls, filled, chosen = CallQueue(64), {}, [], []
     for step in given["steps"]:
         action, now = step["do"], step.get("atMs", 0) / 1000
         for _ in range(step.get("times", 1)):

@@ -4,7 +4,7 @@
  */
 import { LinkedList, type ListNode } from "../../../base/linked-list.ts";
 
-const places = 256;
+const places = 64;
 /** How long a caller that gave up suggests that others will too. */
 const giveUpValidMs = 1_000;
 /** While the newest calls go first, one in this many places goes to the oldest, so that it cannot starve. */

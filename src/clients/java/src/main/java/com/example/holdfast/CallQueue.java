@@ -8,7 +8,7 @@ import java.util.TreeMap;
  */
 final class CallQueue<E extends CallQueue.Entry> {
   static final long NO_DEADLINE = Long.MAX_VALUE;
-  static final int PLACES = 256;
+  static final int PLACES = 64;
 
   /** How long a caller that gave up suggests that others will too. */
   private static final long GIVE_UP_VALID_MS = 1_000;
