@@ -84,13 +84,11 @@ func TestAloneWaitsForAConcurrentReadOfAFile(t *testing.T) {
 
 func TestAloneConnectsWhileNameLookupsBlock(t *testing.T) {
 	_, _, listener := stallingNode(t)
-	standard := net.DefaultResolver
-	defer func() { net.DefaultResolver = standard }()
-	net.DefaultResolver = &net.Resolver{PreferGo: true, Dial: func(context.Context, string, string) (net.Conn, error) {
+	resolver := &net.Resolver{PreferGo: true, Dial: func(context.Context, string, string) (net.Conn, error) {
 		unread, _ := net.Pipe()
 		return unread, nil
 	}}
-	var d dialer
+	d := dialer{resolver: resolver}
 	d.reached.Store("node.invalid:1", listener.Addr().String())
 
 	conn, err := d.dial(background, "tcp", "node.invalid:1", func() {})

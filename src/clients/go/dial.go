@@ -20,7 +20,8 @@ const (
 // dialer chooses among the IP addresses of a host, which may belong to different nodes. It remembers where it last reached each host, so that a
 // DNS outage does not prevent a new connection.
 type dialer struct {
-	reached sync.Map
+	resolver *net.Resolver // Nil except in tests.
+	reached  sync.Map
 
 	mutex   sync.Mutex
 	demoted map[string][]string // For each host, its IP addresses that have failed, the latest last. All have their ports.
@@ -61,7 +62,7 @@ func (d *dialer) reorder(host string, ips []string) []string {
 func (d *dialer) dial(ctx context.Context, network, address string, onUnreached func()) (net.Conn, error) {
 	var hasReturned atomic.Bool
 	defer hasReturned.Store(true)
-	standard := net.Dialer{Timeout: attemptTimeout, Control: func(_, _ string, raw syscall.RawConn) error {
+	standard := net.Dialer{Timeout: attemptTimeout, Resolver: d.resolver, Control: func(_, _ string, raw syscall.RawConn) error {
 		time.AfterFunc(slowAfter, func() {
 			isPending := false
 			if _ = raw.Control(func(socket uintptr) { isPending = !isConnected(socket) }); isPending && !hasReturned.Load() {
@@ -118,7 +119,7 @@ func (d *dialer) targets(ctx context.Context, address string) []string {
 	if !ok {
 		return []string{address}
 	}
-	ips, err := resolve(ctx, address)
+	ips, err := d.resolve(ctx, address)
 	if err != nil {
 		return []string{last.(string), address}
 	}
@@ -128,11 +129,15 @@ func (d *dialer) targets(ctx context.Context, address string) []string {
 	return []string{address}
 }
 
-func resolve(ctx context.Context, address string) ([]string, error) {
+func (d *dialer) resolve(ctx context.Context, address string) ([]string, error) {
 	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
 	host, port, _ := net.SplitHostPort(address)
-	found, err := net.DefaultResolver.LookupHost(ctx, host)
+	resolver := d.resolver
+	if resolver == nil {
+		resolver = net.DefaultResolver
+	}
+	found, err := resolver.LookupHost(ctx, host)
 	var ips []string
 	for _, ip := range found {
 		ips = append(ips, net.JoinHostPort(ip, port))

@@ -13,9 +13,7 @@ import (
 
 // threeAddresses resolves every name to 127.0.0.1, .2 and .3, and listens on one port of each. It returns a dialer that has demoted the last.
 func threeAddresses(t *testing.T) (d *dialer, host string, listeners []*net.TCPListener) {
-	standard := net.DefaultResolver
-	t.Cleanup(func() { net.DefaultResolver = standard })
-	net.DefaultResolver = &net.Resolver{PreferGo: true, Dial: func(context.Context, string, string) (net.Conn, error) {
+	resolver := &net.Resolver{PreferGo: true, Dial: func(context.Context, string, string) (net.Conn, error) {
 		client, server := net.Pipe()
 		go serveLookup(server)
 		return client, nil
@@ -27,7 +25,7 @@ func threeAddresses(t *testing.T) (d *dialer, host string, listeners []*net.TCPL
 		t.Cleanup(func() { listener.Close() })
 		listeners, port = append(listeners, listener), listener.Addr().(*net.TCPAddr).Port
 	}
-	d, host = &dialer{}, "nodes.test.:"+strconv.Itoa(port)
+	d, host = &dialer{resolver: resolver}, "nodes.test.:"+strconv.Itoa(port)
 	d.reached.Store(host, listeners[2].Addr().String())
 	d.demote(host, listeners[2].Addr().String())
 	return d, host, listeners
