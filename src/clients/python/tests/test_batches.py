@@ -120,9 +120,9 @@ def test_each_operation_gets_its_own_result(node: BatchNode, client: Holdfast) -
 
 def test_pauses_batches_after_a_response_that_is_not_from_a_node(node: BatchNode, client: Holdfast) -> None:
     def script(request: Handler) -> dict[str, Any]:
-        if request.path == "/v1/batch":
-            send = request.send_header
-            request.send_header = lambda name, value: name == "holdfast-node" or send(name, value)
+        # One handler serves all requests of a connection.
+        omitted = "holdfast-node" if request.path == "/v1/batch" else None
+        request.send_header = lambda name, value: name == omitted or Handler.send_header(request, name, value)
         return node._respond(request)
 
     node.script, node.batch_fields = script, {"status": 404}
