@@ -9,7 +9,9 @@ import (
 )
 
 const (
-	placesMax = 64
+	placesMin, placesInitial, placesMax = 16, 128, 512
+	// responsesPerPlace is the number of responses that add a place, whereas one sign of overload removes one.
+	responsesPerPlace = 8
 	// giveUpValidity is how long a caller that gave up suggests that others will too.
 	giveUpValidity = time.Second
 	// oldestEvery gives one in this many places to the oldest call while the newest go first, so that it cannot starve.
@@ -24,6 +26,8 @@ type queuedCall struct {
 	isLate   bool          // Set with its place if it would miss its deadline. It must then free the place, and fail unsent.
 	element  *list.Element // Nil unless it waits.
 	placed   chan struct{} // Closed once it has a place.
+
+	responsesBefore int // The queue's count when it got its place.
 }
 
 type callQueue struct {
@@ -32,13 +36,16 @@ type callQueue struct {
 	turns    int
 	gaveUpAt time.Time
 	response time.Duration
+
+	added     float64 // The number of places above placesInitial, or below if it is negative.
+	responses int
 }
 
 func (q *callQueue) add(c *queuedCall) { c.element = q.waiting.PushBack(c) }
 
 // next gives a free place to the oldest call or, while callers give up, to the newest. It returns nil if there is no place or no call.
 func (q *callQueue) next(now time.Time) *queuedCall {
-	if q.taken >= placesMax || q.waiting.Len() == 0 {
+	if float64(q.taken+1) > placesInitial+q.added || q.waiting.Len() == 0 {
 		return nil
 	}
 	chosen := q.waiting.Front()
@@ -48,7 +55,7 @@ func (q *callQueue) next(now time.Time) *queuedCall {
 		}
 	}
 	c := q.waiting.Remove(chosen).(*queuedCall)
-	c.element = nil
+	c.element, c.responsesBefore = nil, q.responses
 	q.taken++
 	if c.isLate = q.waiting.Len() > 0 && !c.deadline.IsZero() && c.deadline.Sub(now) < q.response; c.isLate {
 		q.gaveUpAt = now
@@ -61,12 +68,19 @@ func (q *callQueue) recordGiveUp(c *queuedCall, now time.Time) {
 	if q.gaveUpAt = now; c.element != nil {
 		q.waiting.Remove(c.element)
 		c.element = nil
+	} else if q.responses > c.responsesBefore { // Otherwise the cluster is silent, not slow.
+		q.recordOverload()
 	}
 }
+
+func (q *callQueue) recordOverload() { q.added = max(q.added-1, placesMin-placesInitial) }
 
 // recordResponse takes how long an acquire had its place before a node decided or queued it.
 func (q *callQueue) recordResponse(took time.Duration) {
 	q.response += (took - q.response) / responsesAveraged
+	if q.responses++; q.added < 0 || q.waiting.Len() > 0 { // Unused places would let a later burst flood the leader.
+		q.added = min(q.added+1.0/responsesPerPlace, placesMax-placesInitial)
+	}
 }
 
 func (q *callQueue) free() { q.taken-- }

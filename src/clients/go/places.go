@@ -72,6 +72,12 @@ func (all *places) change(apply func(*callQueue)) {
 	}
 }
 
+func (p *place) recordOverload() {
+	if p != nil {
+		p.all.change((*callQueue).recordOverload)
+	}
+}
+
 // end follows the acquire's request. If the caller has given up, the place stays taken while its try is in flight.
 func (p *place) end(ctx context.Context, last response) {
 	if p == nil {

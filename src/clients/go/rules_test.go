@@ -443,6 +443,8 @@ func runQueue(given struct{ Steps []queueStep }) object {
 				q.free()
 			case "response":
 				q.recordResponse(milliseconds(step.TookMs))
+			case "overload":
+				q.recordOverload()
 			case "give-up":
 				q.recordGiveUp(calls[step.ID], now)
 			}

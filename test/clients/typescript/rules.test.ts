@@ -99,7 +99,7 @@ interface GivenOpening {
 }
 
 interface QueueStep {
-  do: "add" | "next" | "fill" | "free" | "response" | "give-up";
+  do: "add" | "next" | "fill" | "free" | "response" | "overload" | "give-up";
   id: string;
   atMs: number;
   times?: number;
@@ -181,7 +181,7 @@ const rules: Readonly<Record<string, (given: never) => object>> = {
     const calls = new Map<string, QueuedCall & { id: string }>();
     const chosen: (string | null)[] = [];
     for (const { id, atMs, deadlineMs = Infinity, times = 1, ...step } of steps) {
-      const call = calls.get(id) ?? { id, deadlineMs, isLate: false };
+      const call = calls.get(id) ?? { id, deadlineMs, isLate: false, responsesBefore: 0 };
       calls.set(id, call);
       const actions = {
         add: () => queue.add(call),
@@ -189,7 +189,8 @@ const rules: Readonly<Record<string, (given: never) => object>> = {
           const next = queue.next(atMs);
           chosen.push(next === undefined ? null : `${next.id}${next.isLate ? " is late" : ""}`);
         },
-        fill: () => queue.maybeTake(),
+        fill: () => queue.maybeTake(call),
+        overload: () => queue.recordOverload(),
         free: () => queue.free(),
         response: () => queue.recordResponse(step.tookMs),
         "give-up": () => queue.recordGiveUp(call, atMs),

@@ -55,5 +55,5 @@ export const timeLimits: readonly Scenario[] = [
     },
   },
   recoversAfterPause(300, 550, 80),
-  recoversAfterPause(1_200, 2_000, 35),
+  recoversAfterPause(1_200, 2_000, 50),
 ];

@@ -15,7 +15,6 @@ import time
 from typing import Callable
 
 from ._backoff import backoff_seconds
-from ._call_queue import PLACES
 from ._clock import monotonic
 from ._concurrency import Completion, Workers, complete_all, is_held_by_caller, is_own_thread
 from ._errors import Json
@@ -24,6 +23,7 @@ from ._places import Submission
 from ._transport import REQUESTS_MAX, Abandoned
 
 _OPERATIONS_MAX = 128
+_IN_FLIGHT_MAX = 256  # No batch starts beyond it.
 # How long operations wait for the requests in flight. It doubles with each of them, so a slow network gets
 # larger batches instead of more connections.
 _GAP_SECONDS, _GAP_DOUBLINGS_MAX = 0.001, 8
@@ -114,7 +114,7 @@ class Batcher:
                 gap = max(gap, _GAP_SECONDS_PER_OPERATION * self._count_in_flight())
                 self._request_ended.wait_for(lambda: not self._in_flight, gap)
                 # Releases and nested acquires need no place, but must not flood a node either.
-                self._request_ended.wait_for(lambda: self._count_in_flight() < PLACES)
+                self._request_ended.wait_for(lambda: self._count_in_flight() < _IN_FLIGHT_MAX)
             operations = [self._pending.popleft() for _ in range(min(size, len(self._pending)))]
             self._is_collecting = False
             if operations:  # Before the next sender looks.

@@ -51,6 +51,10 @@ class Place(QueuedCall):
         """When an acquire last got a response, or never for a try-lock, whose timeout is not extended."""
         return -math.inf if self._is_try_lock else self._places.served_at
 
+    def record_overload(self) -> None:
+        with self._places.mutex:
+            self._places.queue.record_overload()
+
     def record_give_up(self) -> None:
         """Leaves the queue. A place that is taken stays so until `free`."""
         with self._places.mutex:
@@ -87,3 +91,5 @@ class Submission:
     def record_overloaded(self, attempt: object) -> None:
         if attempt is self._first:
             self.in_doubt.discard(attempt)
+        if self.place is not None:
+            self.place.record_overload()

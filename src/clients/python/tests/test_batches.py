@@ -12,7 +12,7 @@ import pytest
 from mock_nodes import Handler, MockNode, until
 
 from holdfast import Holdfast, HoldfastError, NotAcquired, _concurrency, _lock
-from holdfast._call_queue import PLACES
+from holdfast._call_queue import PLACES_INITIAL
 from holdfast._places import Place, Places
 
 pytestmark = pytest.mark.pure
@@ -91,8 +91,8 @@ def test_tasks_share_batches_and_need_no_worker(node: BatchNode, client: Holdfas
     runtime = client._runtime.get()
     runtime.workers = runtime.hold_workers = None
 
-    assert cycle_together(client, PLACES) == [None] * PLACES
-    assert [len(each) for each in node.batches if each[0]["op"] == "acquire"] == [128, 128]
+    assert cycle_together(client, 100) == [None] * 100
+    assert [len(each) for each in node.batches if each[0]["op"] == "acquire"] == [100]
     assert any(each[0]["op"] == "release" for each in node.batches)
 
 
@@ -180,7 +180,7 @@ def test_a_cancellation_waits_at_most_a_second(node: BatchNode, client: Holdfast
 
 def test_a_call_that_wakes_early_still_waits_for_a_place(client: Holdfast) -> None:
     places = client._runtime.get().places
-    others = [Place(places, float("inf"), False) for _ in range(PLACES)]
+    others = [Place(places, float("inf"), False) for _ in range(PLACES_INITIAL)]
     assert not any(each.take() for each in others)
     call = _lock._Call(client.lock("a"), None, None, client.lock("a")._limits, places, True)
 
@@ -194,8 +194,8 @@ def test_a_call_that_wakes_early_still_waits_for_a_place(client: Holdfast) -> No
 
 def test_a_call_that_ends_without_its_place_leaves_the_queue() -> None:
     places = Places()
-    calls = [Place(places, float("inf"), False) for _ in range(PLACES + 1)]
-    assert [each.take() is not None for each in calls] == [False] * PLACES + [True]
+    calls = [Place(places, float("inf"), False) for _ in range(PLACES_INITIAL + 1)]
+    assert [each.take() is not None for each in calls] == [False] * PLACES_INITIAL + [True]
 
     for each in reversed(calls):
         each.free(False)

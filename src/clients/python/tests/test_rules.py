@@ -101,7 +101,7 @@ def run_limits(_):
 
 @rule("call-queue/queue")
 def run_queue(given):
-    queue, calls, filled, chosen = CallQueue(64), {}, [], []
+    queue, calls, filled, chosen = CallQueue(), {}, [], []
     for step in given["steps"]:
         action, now = step["do"], step.get("atMs", 0) / 1000
         for _ in range(step.get("times", 1)):
@@ -117,6 +117,8 @@ def run_queue(given):
                 filled.append(queue.next(now))
             elif action == "free":
                 queue.free(filled.pop())
+            elif action == "overload":
+                queue.record_overload()
             elif action == "response":
                 queue.record_response(step["tookMs"] / 1000)
             else:

@@ -4,7 +4,9 @@
  */
 import { LinkedList, type ListNode } from "../../../base/linked-list.ts";
 
-const places = 64;
+const [placesMin, placesInitial, placesMax] = [16, 128, 512];
+/** The number of responses that add a place, whereas one sign of overload removes one. */
+const responsesPerPlace = 8;
 /** How long a caller that gave up suggests that others will too. */
 const giveUpValidMs = 1_000;
 /** While the newest calls go first, one in this many places goes to the oldest, so that it cannot starve. */
@@ -18,21 +20,30 @@ export interface QueuedCall {
   readonly deadlineMs: number;
   /** Set with its place if it would miss its deadline. It must then free the place, and fail unsent. */
   isLate: boolean;
+  /** The queue's count when it got its place. */
+  responsesBefore: number;
 }
 
 export class CallQueue<Entry extends QueuedCall> {
   readonly #waiting = new LinkedList<Entry>();
   readonly #nodes = new Map<Entry, ListNode<Entry>>();
+  #places = placesInitial;
   #taken = 0;
+  #responses = 0;
   #turns = 0;
   #gaveUpAtMs = Number.NEGATIVE_INFINITY;
   #responseMs = 0;
 
   /** Takes a place without `add` and `next`, if no call would have to wait for that. */
-  maybeTake(): boolean {
-    const isFree = this.#nodes.size === 0 && this.#taken < places;
-    if (isFree) this.#taken++;
+  maybeTake(call: Entry): boolean {
+    const isFree = this.#nodes.size === 0 && this.#taken + 1 <= this.#places;
+    if (isFree) this.#take(call);
     return isFree;
+  }
+
+  #take(call: Entry): void {
+    this.#taken++;
+    call.responsesBefore = this.#responses;
   }
 
   add(call: Entry): void {
@@ -42,11 +53,11 @@ export class CallQueue<Entry extends QueuedCall> {
   /** Gives a free place to the oldest call or, while callers give up, to the newest. */
   next(nowMs: number): Entry | undefined {
     const { oldest, newest } = this.#waiting;
-    if (oldest === undefined || newest === undefined || this.#taken >= places) return undefined;
+    if (oldest === undefined || newest === undefined || this.#taken + 1 > this.#places) return undefined;
     const isNewestFirst = nowMs - this.#gaveUpAtMs < giveUpValidMs && ++this.#turns % oldestEvery !== 0;
     const call = isNewestFirst ? newest : oldest;
     this.#remove(call);
-    this.#taken++;
+    this.#take(call);
     call.isLate = this.#nodes.size > 0 && call.deadlineMs - nowMs < this.#responseMs;
     if (call.isLate) this.#gaveUpAtMs = nowMs;
     return call;
@@ -55,7 +66,13 @@ export class CallQueue<Entry extends QueuedCall> {
   /** Removes a call that is waiting. One that is in flight keeps its place until `free`. */
   recordGiveUp(call: Entry, nowMs: number): void {
     this.#gaveUpAtMs = nowMs;
+    // Without a response since it was sent, the cluster is silent, not slow.
+    if (!this.#nodes.has(call) && this.#responses > call.responsesBefore) this.recordOverload();
     this.#remove(call);
+  }
+
+  recordOverload(): void {
+    this.#places = Math.max(this.#places - 1, placesMin);
   }
 
   #remove(call: Entry): void {
@@ -67,6 +84,10 @@ export class CallQueue<Entry extends QueuedCall> {
   /** `tookMs` is how long an acquire had its place before a node decided or queued it. */
   recordResponse(tookMs: number): void {
     this.#responseMs += (tookMs - this.#responseMs) * responseWeight;
+    this.#responses++;
+    // Unused places would let a later burst flood the leader.
+    if (this.#places < placesInitial || this.#nodes.size > 0)
+      this.#places = Math.min(this.#places + 1 / responsesPerPlace, placesMax);
   }
 
   free(): void {

@@ -33,6 +33,7 @@ export class Places {
 export class Place implements QueuedCall {
   readonly deadlineMs: number;
   isLate = false;
+  responsesBefore = 0;
   /** The part of the last wait in which no acquire got a response. It counts toward the request's timeout. */
   stalledMs = 0;
   readonly #shared: Shared;
@@ -55,7 +56,7 @@ export class Place implements QueuedCall {
     const { queue, clock } = this.#shared;
     const queuedAtMs = clock.now();
     this.stalledMs = 0;
-    if (queue.maybeTake()) return void (this.#takenAtMs = queuedAtMs);
+    if (queue.maybeTake(this)) return void (this.#takenAtMs = queuedAtMs);
     queue.add(this);
     return new Promise<void>((resolve) => (this.#onTaken = resolve)).then(() => this.#check(queuedAtMs));
   }
@@ -74,6 +75,10 @@ export class Place implements QueuedCall {
   get idleMs(): number {
     const { clock, servedAtMs } = this.#shared;
     return this.#isTryLock ? Infinity : clock.now() - servedAtMs;
+  }
+
+  recordOverload(): void {
+    this.#shared.queue.recordOverload();
   }
 
   /** Leaves the queue. A place that is taken stays so until `free`. */

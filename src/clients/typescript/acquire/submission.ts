@@ -37,5 +37,6 @@ export class Submission implements TryObserver {
   /** A long poll can get that response after its claim was applied. */
   recordOverloaded(isLongPoll: boolean): void {
     this.#isRejected = !isLongPoll;
+    this.#place?.recordOverload();
   }
 }

@@ -18,11 +18,11 @@ it("a call that is aborted in the turn in which it gets its place frees that pla
   });
   onTestFinished(() => void vi.restoreAllMocks());
   const call = (_: unknown, i: number) =>
-    holdfast.withLock(`${i}`, i < 64 ? {} : { signal: controller.signal }, () => undefined);
+    holdfast.withLock(`${i}`, i < 128 ? {} : { signal: controller.signal }, () => undefined);
 
   await world.until(Promise.allSettled(Array.from({ length: 300 }, call)));
 
   const places = [...taken.mock.results, ...handedOut.mock.results].filter(({ value }) => value).length;
-  expect(places).toBeGreaterThan(64);
+  expect(places).toBeGreaterThan(128);
   expect(freed).toHaveBeenCalledTimes(places);
 });

@@ -8,8 +8,12 @@ import java.util.TreeMap;
  */
 final class CallQueue<E extends CallQueue.Entry> {
   static final long NO_DEADLINE = Long.MAX_VALUE;
-  static final int PLACES = 64;
 
+  private static final int PLACES_MIN = 16;
+  private static final int PLACES_INITIAL = 128;
+  private static final int PLACES_MAX = 512;
+  /** The number of responses that add a place, whereas one sign of overload removes one. */
+  private static final int RESPONSES_PER_PLACE = 8;
   /** How long a caller that gave up suggests that others will too. */
   private static final long GIVE_UP_VALID_MS = 1_000;
   /** While the newest calls go first, one in this many places goes to the oldest, so that it cannot starve. */
@@ -24,6 +28,8 @@ final class CallQueue<E extends CallQueue.Entry> {
     /** Set with its place if it would miss its deadline. It must then free the place, and fail unsent. */
     boolean isLate;
     long arrival;
+    /** The queue's count when it got its place. */
+    long responsesBefore;
 
     Entry(long deadline) {
       this.deadline = deadline;
@@ -32,7 +38,9 @@ final class CallQueue<E extends CallQueue.Entry> {
 
   private final TreeMap<Long, E> waiting = new TreeMap<>();
   private long arrivals;
+  private double places = PLACES_INITIAL;
   private int taken;
+  private long responses;
   private long turns;
   private long gaveUpAt = Long.MIN_VALUE / 2;
   private double responseMs;
@@ -44,12 +52,13 @@ final class CallQueue<E extends CallQueue.Entry> {
 
   /** Gives a free place to the oldest call or, while callers give up, to the newest. Returns null if there is none. */
   E next(long now) {
-    if (taken >= PLACES || waiting.isEmpty()) {
+    if (taken + 1 > places || waiting.isEmpty()) {
       return null;
     }
     boolean isNewestFirst = now - gaveUpAt < GIVE_UP_VALID_MS && ++turns % OLDEST_EVERY != 0;
     E call = (isNewestFirst ? waiting.pollLastEntry() : waiting.pollFirstEntry()).getValue();
     taken++;
+    call.responsesBefore = responses;
     call.isLate = !waiting.isEmpty() && call.deadline != NO_DEADLINE && call.deadline - now < responseMs;
     if (call.isLate) {
       gaveUpAt = now;
@@ -60,12 +69,24 @@ final class CallQueue<E extends CallQueue.Entry> {
   /** Removes a call that is waiting. One that is in flight keeps its place until {@link #free}. */
   void recordGiveUp(E call, long now) {
     gaveUpAt = now;
-    waiting.remove(call.arrival);
+    // Without a response since it was sent, the cluster is silent, not slow.
+    if (waiting.remove(call.arrival) == null && responses > call.responsesBefore) {
+      recordOverload();
+    }
+  }
+
+  void recordOverload() {
+    places = Math.max(places - 1, PLACES_MIN);
   }
 
   /** Takes how long an acquire had its place before a node decided or queued it. */
   void recordResponse(long tookMs) {
     responseMs += (tookMs - responseMs) * RESPONSE_WEIGHT;
+    responses++;
+    // Unused places would let a later burst flood the leader.
+    if (places < PLACES_INITIAL || !waiting.isEmpty()) {
+      places = Math.min(places + 1.0 / RESPONSES_PER_PLACE, PLACES_MAX);
+    }
   }
 
   void free() {

@@ -23,6 +23,10 @@ final class Places {
       this.then = then;
     }
 
+    void recordOverload() {
+      queue.recordOverload();
+    }
+
     /** The place stays taken until {@link #free}. */
     void recordGiveUp() {
       queue.recordGiveUp(this, Clock.now());

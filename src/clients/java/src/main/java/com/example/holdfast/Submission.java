@@ -50,6 +50,9 @@ final class Submission {
 
   void recordOverloaded() {
     isRejected = true;
+    if (place != null) {
+      place.recordOverload();
+    }
   }
 
   /** Returns false if no try was sent, or if a node has rejected the only one as overloaded. */

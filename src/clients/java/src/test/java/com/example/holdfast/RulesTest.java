@@ -135,6 +135,7 @@ public final class RulesTest {
             queue.next(now);
           },
           "free", queue::free,
+          "overload", queue::recordOverload,
           "response", () -> queue.recordResponse(step.number("tookMs")),
           "give-up", () -> queue.recordGiveUp(call, now));
       for (int i = 0; i < Math.max(1, step.number("times")); i++) {
