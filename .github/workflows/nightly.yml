@@ -34,8 +34,8 @@ jobs:
     container:
       image: node:20-bookworm
       # --init reaps the processes that tests orphan. The full run needs namespaces and loop devices, and overlay
-      # mounts need a /tmp that is not itself an overlay.
-      options: --init --privileged --volume /dev:/dev --volume /tmp
+      # mounts need a /tmp that is not itself an overlay. A private cgroup namespace would pass no controllers down.
+      options: --init --privileged --cgroupns=host --volume /dev:/dev --volume /tmp
     env:
       STAGE: ${{ matrix.stage }}
       CI_TOOLS: /var/cache/holdfast-ci
