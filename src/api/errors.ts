@@ -168,8 +168,8 @@ export const errorCatalog = {
     status: 409,
     title: "Capacity mismatch",
     retryable: false,
-    cause: "The semaphore already exists with a different capacity; see `capacity`.",
-    remedy: "Omit `capacity`, send the same value, or resize with `PUT`.",
+    cause: "Other claims use a different `capacity`, or an operator's exceeds that of a claim for slots.",
+    remedy: "Omit `capacity`, send the same value, or set it with `PUT`.",
   },
   "in-use": {
     status: 409,

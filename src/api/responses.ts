@@ -118,6 +118,17 @@ const delayedBy = {
   ...shape({ claimId: text, sessionRef, label: text, reason: text }, { token, owner: text, note: text }),
   description: "The ended hold that is delaying the next grant, and the reason it ended.",
 } as const;
+const holderPaging = {
+  nextAfter: {
+    ...count,
+    description:
+      "Present if holders or their metadata were left out. Pass it as `after` to read those above it.",
+  },
+  readRevision: {
+    ...revision,
+    description: "The cluster's revision at this read. Watch for changes from it.",
+  },
+} as const;
 const handBacks = {
   ...listOf(ref("HandBack")),
   description:
@@ -393,6 +404,7 @@ export const responseSchemas = {
       note,
       noteFence: { ...fence, description: "Fencing token of the hold that wrote the note." },
       noteAt: wallTime,
+      ...holderPaging,
     },
   ),
   HandBack: shape(
@@ -469,6 +481,7 @@ export const responseSchemas = {
       waitedMs,
       blockedOn,
       handBacks,
+      ...holderPaging,
     },
   ),
   Semaphores: page("Semaphore"),

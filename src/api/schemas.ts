@@ -66,7 +66,7 @@ const permits = {
 const capacity = {
   ...permits,
   description:
-    "Creates the semaphore with this capacity if it does not exist. If it exists, the value must match its current capacity.",
+    "Creates the semaphore with this capacity if it does not exist. An operator's capacity overrides it. Otherwise it must match the current capacity.",
 } as const;
 const slots = {
   type: "boolean",
@@ -614,6 +614,7 @@ export const readQuery = object({ consistency });
 export const resourceQuery = object({
   consistency,
   fence: queryNumber(16, "Lists only the holder with this fencing token."),
+  after: queryNumber(16, "Lists up to 1,000 holders with higher fencing tokens, in order. See `nextAfter`."),
 });
 
 export const oldestQuery = object({

@@ -12,6 +12,7 @@ export const documentedFeatures = {
   named: "Named holders",
   "max-hold": "Maximum hold time",
   elections: "Leader election, with observers",
+  divide: "Dividing keys among workers",
   changes: "Watching changes",
   deadlock: "Deadlock detection",
   cancel: "Cancelling a wait",
@@ -27,7 +28,7 @@ export const documentedFeatures = {
  * - `invalid`: it can pass invalid Unicode to the client.
  * - `callbacks`: it implements `work` and `close`.
  * - `break`: it implements `break` and `repair`.
- * - `inspect`: it implements `holders` and `revocation`, and reports `wait-failed`.
+ * - `inspect`: it implements `holders`, `semaphore` and `revocation`, and reports `wait-failed`.
  * - `supplier`: it implements `tokenFile`.
  * - `shutdown`: it implements `shutdown`, `handlesSigterm`, and the options `closes`, `shutsDown`, `leads` and `inner` of `work`.
  * - `refresh`: its supplier writes `token` and can stall, and the client refreshes JWTs before they expire.

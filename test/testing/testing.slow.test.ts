@@ -22,6 +22,40 @@ function connect(): Holdfast {
 }
 
 describe("the test cluster", () => {
+  it("sets a capacity, and revokes every hold of a lock or semaphore", async () => {
+    const holdfast = connect();
+    await cluster.setCapacity("pool", 2);
+    const pool = holdfast.semaphore("pool", { capacity: 1 });
+    const holds = [await pool.acquire(), await pool.acquire(), await holdfast.lock("job")];
+
+    for (const name of ["pool", "job"]) await cluster.revoke(name);
+    await cluster.advance(4_000);
+
+    expect(holds.map(({ state }) => state)).toEqual(["lost", "lost", "lost"]);
+    await expect(cluster.revoke("job")).rejects.toThrow("not held");
+    await Promise.allSettled(holds.map((hold) => hold.release()));
+  });
+
+  it("does not outrun real I/O in until", async () => {
+    const [holdfast, begunMs, before] = [connect(), performance.now(), cluster.nowMs];
+    const work = () => new Promise((resolve) => setTimeout(resolve, 20));
+
+    await cluster.until(Promise.all([1, 2, 3].map(() => holdfast.withLock("job", work))));
+
+    // A timer can fire a millisecond early.
+    expect(cluster.nowMs - before).toBeLessThanOrEqual(1.05 * (performance.now() - begunMs));
+  });
+
+  it("stops waiting for real timers, so that work can poll until its lock is lost", async () => {
+    const holdfast = cluster.connect({ ttlMs: 3_000_000 });
+    const working = holdfast.withLock("job", async ({ signal }) => {
+      cluster.partition(holdfast);
+      while (!signal.aborted) await new Promise((resolve) => setTimeout(resolve, 5));
+    });
+
+    await expect(cluster.until(working)).rejects.toThrow(LockLostError);
+  });
+
   it("grants and releases locks without advancing virtual time", async () => {
     const [one, two] = [connect(), connect()];
     const before = cluster.nowMs;

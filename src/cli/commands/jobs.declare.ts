@@ -1,4 +1,4 @@
-/** Declares `holdfast jobs`. */
+/** Declares `holdfast jobs` and `holdfast keys`. */
 import type { CommandTable } from "../declare.ts";
 
 export const jobCommands: CommandTable = {
@@ -26,5 +26,18 @@ export const jobCommands: CommandTable = {
     operands: { name: "the job's lock" },
     examples: { "holdfast jobs rm cron/backup": "silence the alerts of a retired job" },
     load: async () => (await import("./jobs.ts")).remove,
+  },
+  "keys <name> [key...]": {
+    summary: "show which worker has each key of a library's divide call",
+    details: [
+      "A key is held, delayed (in a lock-delay), failed (within the last minute) or none. Exits with 1 unless all keys are held.",
+      "The cluster knows only the keys that are in use or have just failed, so pass the expected keys to find all that have no worker.",
+    ],
+    operands: { name: "the name that the workers pass to divide", key: "a key that must have a worker" },
+    examples: {
+      "holdfast keys orders": "list the keys and their workers",
+      "holdfast keys orders 0 1 2 3": "use as a health check",
+    },
+    load: async () => (await import("./keys.ts")).listKeys,
   },
 };

@@ -37,17 +37,24 @@ func NameOf(text string) string {
 	return fmt.Sprintf("%s~-%x", name, hash[:hashBytes])
 }
 
-// indexOf returns the position of the named resource, or -1. The cluster trims whitespace around the segments of a name.
-func indexOf(resources []resourceView, name string) int {
+// trimName removes the whitespace around the segments of a name, as the cluster does.
+func trimName(name string) string {
 	segments := strings.Split(name, "/")
 	for i, segment := range segments {
 		segments[i] = strings.TrimFunc(segment, func(r rune) bool { return unicode.IsSpace(r) || r == '\ufeff' })
 	}
-	trimmed := strings.Join(segments, "/")
+	return strings.Join(segments, "/")
+}
+
+// indexOf returns the position of the named resource, or -1.
+func indexOf(resources []resourceView, name string) int {
+	trimmed := trimName(name)
 	return slices.IndexFunc(resources, func(r resourceView) bool { return r.name() == name || r.name() == trimmed })
 }
 
 func lockPath(name string) string { return "/v1/locks/" + url.PathEscape(name) }
+
+func semaphorePath(name string) string { return "/v1/semaphores/" + url.PathEscape(name) }
 
 // queryEscape avoids "+" for a space, which only form decoders understand.
 func queryEscape(text string) string { return strings.ReplaceAll(url.QueryEscape(text), "+", "%20") }

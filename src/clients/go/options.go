@@ -51,7 +51,7 @@ func Shared() LockOption {
 }
 
 // Permits requests permits of the semaphore with the given name, which is created with this capacity if it does not exist. With a capacity
-// of 0, the semaphore must exist.
+// of 0, the semaphore must exist. Client.SetCapacity overrides the capacity.
 func Permits(count, capacity int) LockOption {
 	return eachResource(func(r *Resource) { r.Permits, r.Capacity, r.isSemaphore = count, capacity, true })
 }

@@ -108,6 +108,28 @@ var rules = map[string]rule{
 	"addresses/table":  ruleOf(runTable),
 	"call-queue/queue": ruleOf(runQueue),
 
+	"divide/locks": ruleOf(func(given struct{ Name, Key string }) object {
+		return object{"workersLock": workersLockOf(given.Name), "keyLock": keyLockOf(given.Name, given.Key)}
+	}),
+	"divide/assign": ruleOf(func(given struct {
+		Workers []int64
+		Keys    []string
+	}) object {
+		workers, keys, result := map[int64]bool{}, map[string]bool{}, []int64{}
+		for _, worker := range given.Workers {
+			workers[worker] = true
+		}
+		for _, key := range given.Keys {
+			keys[key] = true
+		}
+		placed := placeKeys(keys)
+		assignment := assign(workers, placed)
+		for _, key := range given.Keys {
+			result = append(result, assignment[slices.IndexFunc(placed, func(each placedKey) bool { return each.key == key })])
+		}
+		return object{"workers": result}
+	}),
+
 	"names/encode": ruleOf(func(given struct{ Text string }) object { return object{"name": NameOf(given.Text)} }),
 
 	"resends/request": ruleOf(func(given struct {

@@ -297,8 +297,13 @@ function resolveRequest(state: MachineState, request: ResourceRequest): ClaimedR
   const { permits } = request;
   const capacity = known?.capacity ?? request.capacity;
   if (capacity === undefined) return { kind: "semaphore-unknown", name };
-  if (request.capacity !== undefined && request.capacity !== capacity)
-    return { kind: "capacity-conflict", name, capacity };
+  const { capacity: assumed = capacity } = request;
+  // A caller may use its slots as indexes, so none must reach the capacity that it assumes.
+  const isOverridden =
+    known?.isSet === true &&
+    !oldRulesOf(state).setCapacityMustMatch &&
+    (request.isNumbered !== true || assumed > capacity);
+  if (assumed !== capacity && !isOverridden) return { kind: "capacity-conflict", name, capacity };
   if (permits > capacity) return { kind: "exceeds-capacity", permits, capacity };
   const resource = known ?? createSemaphore(state, name, capacity);
   const slots = request.isNumbered === true ? [] : undefined;

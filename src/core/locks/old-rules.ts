@@ -64,6 +64,8 @@ const replacedIn = {
   undeclaredRunsCount: 15,
   /** A scheduled run supersedes no earlier one, and a skipped run can change the schedule. */
   staleRunsKeepWaiting: 15,
+  /** A claim's capacity must match even one that an operator has set. */
+  setCapacityMustMatch: 15,
 } as const;
 
 /** A flag is true if that old rule applies. */

@@ -6,6 +6,7 @@ import { endpointUrls, localEndpoints } from "../../../src/api/endpoints.ts";
 import { decodeUtf8 } from "../../../src/base/utf8.ts";
 import { CallQueue, type QueuedCall } from "../../../src/clients/typescript/acquire/call-queue.ts";
 import { holdPolicyOf } from "../../../src/clients/typescript/acquire/hold-policy.ts";
+import { assign, placeKeys } from "../../../src/clients/typescript/assignment.ts";
 import { hasTermFailed } from "../../../src/clients/typescript/elections.ts";
 import { startSenderOf } from "../../../src/clients/typescript/jobs/job-run.ts";
 import { jobDeliveryOf, jobOutcomeOf } from "../../../src/clients/typescript/jobs/outcome.ts";
@@ -59,6 +60,7 @@ import {
   type ClockSample,
 } from "../../../src/clients/typescript/transport/elapsed.ts";
 import { machineHost } from "../../../src/clients/typescript/transport/host.ts";
+import { keyLockOf, workersLockOf } from "../../../src/clients/typescript/values/divide-names.ts";
 import { NotRecordedError } from "../../../src/clients/typescript/values/errors.ts";
 import { nameOf } from "../../../src/clients/typescript/values/name-of.ts";
 import { root } from "../../support/root.ts";
@@ -175,6 +177,16 @@ const rules: Readonly<Record<string, (given: never) => object>> = {
   "names/encode": ({ text }: { text: string }) => ({ name: nameOf(text) }),
 
   "resends/limits": () => ({ resendAfterMs, openTriesMax }),
+
+  "divide/locks": ({ name, key }: { name: string; key: string }) => ({
+    workersLock: workersLockOf(name),
+    keyLock: keyLockOf(name, key),
+  }),
+  "divide/assign"({ workers, keys }: { workers: number[]; keys: string[] }) {
+    const placed = placeKeys(new Set(keys));
+    const assignment = assign(new Set(workers), placed);
+    return { workers: keys.map((key) => assignment[placed.findIndex((each) => each.key === key)]) };
+  },
 
   "call-queue/queue"({ steps }: { steps: QueueStep[] }) {
     const queue = new CallQueue<QueuedCall & { id: string }>();

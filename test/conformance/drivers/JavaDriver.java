@@ -1,9 +1,11 @@
 import com.example.holdfast.DeadlockException;
 import com.example.holdfast.Hold;
 import com.example.holdfast.Holder;
+import com.example.holdfast.Holders;
 import com.example.holdfast.Holdfast;
 import com.example.holdfast.Job;
 import com.example.holdfast.JsonLines;
+import com.example.holdfast.Keys;
 import com.example.holdfast.Leader;
 import com.example.holdfast.LockLostException;
 import com.example.holdfast.LockRequest;
@@ -34,12 +36,13 @@ import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
 import java.util.function.LongSupplier;
 import java.util.function.UnaryOperator;
+import java.util.stream.Collectors;
 
 /** The conformance driver for the Java client. The protocol is in test/conformance/README.md. */
 final class JavaDriver {
   private static final String FEATURES = "shared permits slots several notes once named max-hold elections changes "
       + "deadlock cancel check crowd position failover tls invalid clock callbacks break inspect supplier "
-      + "shutdown refresh outcomes measure interrupts";
+      + "shutdown refresh outcomes measure interrupts divide";
 
   private static final Map<Object, JavaDriver> CALLS = new ConcurrentHashMap<>();
   private static final Map<String, Holdfast> CLIENTS = new ConcurrentHashMap<>();
@@ -51,6 +54,7 @@ final class JavaDriver {
   private final CompletableFuture<Void> resumed = new CompletableFuture<>();
   private final CompletableFuture<Void> campaignEnded = new CompletableFuture<>();
   private CompletableFuture<Hold> hold;
+  private volatile List<?> keys;
 
   private JavaDriver(Map<?, ?> request) {
     this.request = request;
@@ -119,7 +123,16 @@ final class JavaDriver {
       case "shutdown":
         return Map.of("drained", client.shutdown(duration("timeoutMs")));
       case "holders":
-        return Map.of("labels", List.of(client.holders(string("name")).stream().map(Holder::label).toArray()));
+        Holders holders = client.holdersWithRevision(string("name"));
+        return Map.of("labels", List.of(holders.stream().map(Holder::label).toArray()), "revision", holders.revision());
+      case "semaphore":
+        return semaphore();
+      case "divide":
+        divide();
+        return Map.of();
+      case "set-keys":
+        target.keys = (List<?>) request.get("keys");
+        return Map.of();
       case "revocation":
         return Collections.singletonMap("reason", target.hold.join().revocation().map(Revocation::reason).orElse(null));
       case "break":
@@ -195,6 +208,40 @@ final class JavaDriver {
         return null;
       });
     }
+  }
+
+  private Map<String, ?> semaphore() throws InterruptedException {
+    if (request.containsKey("capacity")) {
+      client.setCapacity(string("name"), ((Number) request.get("capacity")).intValue());
+    }
+    return client.semaphoreStatus(string("name"))
+        .map(s -> Map.<String, Object>of(
+            "capacity", s.capacity(), "held", s.held(), "available", s.available(), "waiting", s.waiting(),
+            "isSet", s.isSet()))
+        .orElse(Map.of());
+  }
+
+  private void divide() throws InterruptedException, ExecutionException {
+    keys = (List<?>) request.get("keys");
+    Keys source = Keys.from(() -> keys.stream().map(String::valueOf).collect(Collectors.toList()), Duration.ofMillis(200))
+        .errorListener((key, error) -> emit(Map.of("event", "failed", "key", key)));
+    CLIENTS.get(clientName()).divide(string("name"), source, (key, held) -> {
+      emit(Map.of("event", "working", "key", key, "fence", held.fence()));
+      if (request.containsKey("fails")) {
+        throw new IOException("The work failed.");
+      }
+      try {
+        while (true) {
+          Thread.sleep(request.containsKey("tickMs") ? duration("tickMs").toMillis() : Long.MAX_VALUE);
+          emit(Map.of("event", "tick", "key", key, "fence", held.fence()));
+        }
+      } catch (InterruptedException e) {
+        emit(Map.of("event", "signaled", "key", key, "fence", held.fence()));
+        if (request.containsKey("lingers")) {
+          resumed.join();
+        }
+      }
+    });
   }
 
   private void cancelJob() throws InterruptedException {

@@ -16,7 +16,7 @@ from holdfast import Holdfast, LockLost, NotAcquired, NotRecorded, Schedule, _cl
 FEATURES = (
     "shared permits slots several notes once named max-hold elections changes deadlock cancel check crowd "
     "position failover tls clock invalid callbacks break inspect supplier shutdown refresh outcomes "
-    "measure interrupts"
+    "measure interrupts divide"
 )
 WRITE = os.write
 
@@ -40,7 +40,7 @@ def supply(path):
 class Driver:
     def __init__(self):
         self.holds, self.tasks, self.resumed, self.watchers = {}, {}, {}, []
-        self.clients = {}
+        self.clients, self.keys = {}, {}
 
     async def open(self, request):
         self.client = self.clients[request.get("client")] = Holdfast(
@@ -216,7 +216,44 @@ class Driver:
         return {"drained": await self.client.shutdown_async(seconds(request["timeoutMs"]))}
 
     async def holders(self, request):
-        return {"labels": [each.label for each in await self.client.holders_async(request["name"])]}
+        holders = await self.client.holders_async(request["name"])
+        return {"labels": [each.label for each in holders], "revision": holders.revision}
+
+    async def semaphore(self, request):
+        if "capacity" in request:
+            await self.client.set_capacity_async(request["name"], request["capacity"])
+        status = await self.client.semaphore_status_async(request["name"])
+        fields = dict(vars(status)) if status else {}
+        return fields and {"isSet": fields.pop("is_set"), **fields}
+
+    async def divide(self, request):
+        """Uses the blocking API, which runs the asynchronous one."""
+        call, resumed = request["id"], threading.Event()
+        self.keys[call], self.resumed[call] = request["keys"], resumed
+
+        def work(key, hold):
+            emit(event="working", id=call, key=key, fence=hold.fence)
+            if request.get("fails"):
+                raise OSError("the work failed")
+            while not hold.lost.wait(seconds(request.get("tickMs"))):
+                emit(event="tick", id=call, key=key, fence=hold.fence)
+            emit(event="signaled", id=call, key=key, fence=hold.fence)
+            if request.get("lingers"):
+                resumed.wait()
+
+        def run():
+            self.client_of(request).divide(
+                request["name"],
+                lambda: self.keys[call],
+                work,
+                refresh=0.2,
+                on_error=lambda key, _: emit(event="failed", id=call, key=key),
+            )
+
+        await asyncio.get_running_loop().run_in_executor(ThreadPoolExecutor(1), run)
+
+    async def set_keys(self, request):
+        self.keys[request["hold"]] = request["keys"]
 
     async def revocation(self, request):
         revocation = self.holds[request["hold"]].revocation

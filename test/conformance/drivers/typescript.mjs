@@ -6,7 +6,7 @@ const { createHoldfast } = await import(process.env.CONFORMANCE_LIBRARY ?? "../.
 
 const features =
   `shared permits slots several notes once named max-hold elections changes deadlock cancel check crowd
-  position failover tls clock invalid callbacks break inspect supplier shutdown refresh outcomes measure`.split(
+  position failover tls clock invalid callbacks break inspect supplier shutdown refresh outcomes measure divide`.split(
     /\s+/,
   );
 
@@ -24,6 +24,7 @@ const hasThreadReported = new Promise((resolve) => {
 });
 const holds = new Map();
 const controllers = new Map();
+const keysOf = new Map();
 
 /** Returns the signal that `cancel` and `resume` abort. */
 function signalOf(id) {
@@ -136,7 +137,35 @@ const operations = {
     if (!health.ok && !health.reason.includes("jeopardy")) throw new Error(JSON.stringify(health));
   },
   shutdown: async ({ timeoutMs }) => ({ drained: await holdfast.shutdown({ timeoutMs }) }),
-  holders: async ({ name }) => ({ labels: (await holdfast.holders(name)).map(({ label }) => label) }),
+  async holders({ name }) {
+    const holders = await holdfast.holders(name);
+    return { labels: holders.map(({ label }) => label), revision: holders.revision };
+  },
+  async semaphore({ name, capacity }) {
+    if (capacity !== undefined) await holdfast.semaphore(name).setCapacity(capacity);
+    return { ...(await holdfast.semaphore(name).status()) };
+  },
+  // `keyCount` is for test/interop/divide.full.test.ts, whose lists would take long to read.
+  async divide({ id, client, name, keys, keyCount, lingers, fails, tickMs }) {
+    const resumed = aborted(signalOf(id));
+    keysOf.set(id, keys ?? Array.from({ length: keyCount }, (_, i) => `${i}`));
+    const options = { refreshMs: keyCount ?? 200, onError: ({ key }) => emit({ event: "failed", id, key }) };
+    await clients.get(client).divide(
+      name,
+      () => keysOf.get(id),
+      options,
+      async (key, { fence, signal }) => {
+        emit({ event: "working", id, key, fence });
+        if (fails) throw new Error("the work failed");
+        const timer = tickMs && setInterval(emit, tickMs, { event: "tick", id, key, fence });
+        await aborted(signal);
+        clearInterval(timer);
+        emit({ event: "signaled", id, key, fence });
+        if (lingers) await resumed;
+      },
+    );
+  },
+  "set-keys": ({ hold, keys }) => void keysOf.set(hold, keys),
   revocation: ({ hold }) => ({ reason: holds.get(hold).revocation?.reason ?? null }),
   // The renewal thread exits unnoticed.
   async break() {

@@ -6,6 +6,7 @@ import { cluster } from "./cluster.ts";
 import { concurrency } from "./concurrency.ts";
 import { credentials } from "./credentials.ts";
 import { defaultEndpoints } from "./default-endpoints.ts";
+import { divide } from "./divide.ts";
 import { features } from "./features.ts";
 import { input } from "./input.ts";
 import { inspection } from "./inspection.ts";
@@ -42,6 +43,7 @@ export const scenarios: readonly Scenario[] = [
   ...randomCalls,
   ...timeLimits,
   ...features,
+  ...divide,
   ...outcomes,
   ...inspection,
   ...measuring,

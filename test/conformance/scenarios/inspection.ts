@@ -25,6 +25,34 @@ export const inspection: readonly Scenario[] = [
     },
   },
   {
+    title: "sets a capacity that overrides its claims', reads the use, and lists more than 100 holders",
+    needs: ["inspect"],
+    async run(scene) {
+      const { client } = await scene.client();
+      const name = scene.name("pool");
+      const resources = [{ semaphore: name, permits: 1, capacity: 2 }];
+      expect(await client.call("semaphore", { name })).not.toHaveProperty("capacity");
+
+      await client.call("semaphore", { name, capacity: 150 });
+      await Promise.all(Array.from({ length: 120 }, () => client.call("acquire", { resources })));
+      const later = await scene.operator.request<{ revision: number }>(
+        "PUT",
+        `semaphores/${scene.prefix.slice(0, -1)}`,
+        { capacity: 1 },
+      );
+
+      const status = { capacity: 150, held: 120, available: 30, waiting: 0, isSet: true };
+      expect(await client.call("semaphore", { name })).toMatchObject(status);
+      const holders = await client.call("holders", { name });
+      expect(holders["labels"]).toHaveLength(120);
+      expect(holders["revision"]).toBeGreaterThanOrEqual(later.revision);
+      expect(await client.call("semaphore", { name, capacity: 0 })).toMatchObject({
+        held: 120,
+        available: 0,
+      });
+    },
+  },
+  {
     title: "shows a pending revoke to the holder",
     needs: ["inspect"],
     async run(scene) {

@@ -10,6 +10,8 @@ import { onTestFinished } from "vitest";
 export type Query = (sql: string) => Promise<string>;
 
 export interface Postgres {
+  /** The socket's directory, for PGHOST. The user is `postgres`. */
+  readonly host: string;
   /** The session ends with the test. */
   connect(): Query;
   stop(): void;
@@ -28,6 +30,7 @@ export function startPostgres(initdb: string): Postgres {
   run("initdb", "--no-sync", "--auth=trust", "--username=postgres");
   run("pg_ctl", "start", "--log=log", "-o", `-F -h '' -k '${cwd}'`);
   return {
+    host: cwd,
     connect() {
       const psql = spawn(join(programs, "psql"), ["-XAt", "--set=ON_ERROR_STOP=1"], options);
       onTestFinished(() => void psql.kill());

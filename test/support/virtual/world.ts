@@ -105,7 +105,7 @@ export class World extends VirtualCluster {
     return (await this.request<JobsView>("GET", `/v1/jobs?name=${name}`)).items[0];
   }
 
-  async revoke(name: string, inMs = 0): Promise<void> {
+  override async revoke(name: string, inMs = 0): Promise<void> {
     const [holder] = (await this.lock(name)).holders;
     await this.request("POST", `/v1/claims/${holder?.claimId}:revoke`, { reason: "a test", inMs });
   }

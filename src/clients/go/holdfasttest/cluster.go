@@ -3,6 +3,7 @@ package holdfasttest
 
 import (
 	"bytes"
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -80,12 +81,28 @@ func (c *Cluster) Client(t testing.TB, options holdfast.Options) *holdfast.Clien
 	return client
 }
 
-// Revoke force-unlocks the lock, as an operator would. Its holder notices the loss with its next renewal, within a third of its TTL.
+// Revoke force-unlocks all holds of a lock or semaphore, as an operator would. A holder notices the loss with its next renewal, within a
+// third of its TTL.
 func (c *Cluster) Revoke(t testing.TB, name string) {
 	t.Helper()
-	command := exec.Command(program(), "revoke", "--endpoint", c.Endpoints[0], "--reason", "revoked by a test", "--", name)
-	if output, err := command.CombinedOutput(); err != nil {
-		t.Fatalf("holdfasttest: %v: %s", err, output)
+	holders, err := c.Client(t, holdfast.Options{}).Holders(context.Background(), name)
+	if err != nil || len(holders) == 0 {
+		t.Fatalf("holdfasttest: found no holder of %q: %v", name, err)
+	}
+	for _, holder := range holders {
+		fence := strconv.FormatInt(holder.Fence, 10)
+		command := exec.Command(program(), "revoke", "--endpoint", c.Endpoints[0], "--fence", fence, "--reason", "revoked by a test", "--", name)
+		if output, err := command.CombinedOutput(); err != nil {
+			t.Fatalf("holdfasttest: %v: %s", err, output)
+		}
+	}
+}
+
+// SetCapacity sets a semaphore's capacity, as an operator would.
+func (c *Cluster) SetCapacity(t testing.TB, name string, capacity int) {
+	t.Helper()
+	if err := c.Client(t, holdfast.Options{}).SetCapacity(context.Background(), name, capacity); err != nil {
+		t.Fatalf("holdfasttest: %v", err)
 	}
 }
 

@@ -8,13 +8,14 @@
 `async with` does the same under asyncio. See docs/reference/python.md in the Holdfast repository.
 """
 
-from ._changes import Holder, Leader
+from ._changes import Leader
 from ._client import Holdfast
 from ._concurrency import AwaitableEvent
 from ._errors import HoldfastError, LockLost, NotAcquired, NotRecorded, Unavailable
 from ._events import CallEvent, FailedWait, LockEvent, SessionState
 from ._health import Health
 from ._hold import Hold, Revocation
+from ._inspection import Holder, Holders, SemaphoreStatus
 from ._lock import Lock as Lock
 from ._names import name_of
 from ._once import OnceResult, Schedule
@@ -28,6 +29,7 @@ __all__ = [
     "Health",
     "Hold",
     "Holder",
+    "Holders",
     "Holdfast",
     "HoldfastError",
     "Leader",
@@ -38,6 +40,7 @@ __all__ = [
     "OnceResult",
     "Revocation",
     "Schedule",
+    "SemaphoreStatus",
     "SessionState",
     "Unavailable",
     "name_of",

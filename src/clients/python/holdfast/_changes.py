@@ -33,22 +33,6 @@ class Leader:
     fence: int
 
 
-@dataclasses.dataclass(frozen=True)
-class Holder:
-    label: str
-    fence: int
-    metadata: dict[str, str]
-    # The name of the holder's access token, if it used one other than the initial admin token.
-    token: str | None = dataclasses.field(default=None, compare=False)
-
-
-def list_holders(nodes: Nodes, name: str) -> list[Holder]:
-    holders = expect_success(nodes.request("GET", lock_path(name)))["holders"]
-    return [
-        Holder(each["label"], each["fence"], each.get("metadata", {}), each.get("token")) for each in holders
-    ]
-
-
 class ChangeSource:
     def __init__(self, nodes: Nodes, parameter: str, name: str, since: int | None) -> None:
         self._nodes, self._path, self.since = nodes, f"/v1/changes?{parameter}={quote(name)}", since

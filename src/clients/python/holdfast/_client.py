@@ -14,7 +14,7 @@ import os
 import threading
 from typing import AsyncIterator, Awaitable, Callable, Iterable, Iterator, Mapping, TypeVar
 
-from . import _changes, _elections, _process
+from . import _changes, _divide, _elections, _inspection, _process
 from ._arguments import (
     Duration,
     Limits,
@@ -33,7 +33,7 @@ from ._arguments import (
     without_none,
 )
 from ._attempt import Attempt
-from ._changes import ChangeSource, Holder, Leader, LeaderSource
+from ._changes import ChangeSource, Leader, LeaderSource
 from ._clock import monotonic
 from ._concurrency import is_held_by_caller, run_in_thread
 from ._errors import HoldfastError, Json, lost_earlier_error, rejection_error
@@ -41,6 +41,7 @@ from ._events import CallEvent, FailedWait, Hook, Hooks, SessionState, warn_visi
 from ._fork import PerProcess
 from ._health import Health, check_health
 from ._hold import Hold, enclosing_blocks, forget_holds, registry
+from ._inspection import Holders, SemaphoreStatus
 from ._lock import Lock
 from ._nodes import Nodes
 from ._once import Job, OnceResult, Schedule, identify_job, job_target
@@ -171,6 +172,7 @@ class Holdfast:
     ) -> Lock:
         """Returns permits of a semaphore, to be used like a lock. `capacity` creates a missing semaphore.
 
+        `set_capacity` overrides it.
         With `slots=True`, `Hold.slots` has the numbers of the permits, counted from 0.
         """
         check_type("count", count, numbers.Number, "an integer")
@@ -256,6 +258,66 @@ class Holdfast:
         """Like `elect`, but cancels `lead` when leadership is lost."""
         return await _elections.elect_async(self._candidate(name, value), lead)
 
+    def divide(
+        self,
+        name: str,
+        keys: _divide.Keys,
+        work: Callable[[str, Hold], object],
+        *,
+        refresh: Duration = 5,
+        on_error: _divide.OnError | None = None,
+        lock_delay: Duration | None = None,
+        metadata: Mapping[str, str] | None = None,
+    ) -> None:
+        """Divides the keys evenly among all clients that call this with the same name, until a shutdown.
+
+        Calls `work(key, hold)` for each of this client's keys, on a thread of its own and under that key's
+        lock. `work` must return when `hold.lost` is set, and only then is the lock released. If it ends
+        sooner, it is called again after a pause, and `on_error(key, error)` gets its exception.
+
+        `keys` may be a function, which is called every `refresh`.
+        """
+        threaded = _divide.on_thread(work)
+        asyncio.run(
+            self.divide_async(
+                name,
+                keys,
+                threaded,
+                refresh=refresh,
+                on_error=on_error,
+                lock_delay=lock_delay,
+                metadata=metadata,
+            )
+        )
+
+    async def divide_async(
+        self,
+        name: str,
+        keys: _divide.AsyncKeys,
+        work: _divide.KeyWork,
+        *,
+        refresh: Duration = 5,
+        on_error: _divide.OnError | None = None,
+        lock_delay: Duration | None = None,
+        metadata: Mapping[str, str] | None = None,
+    ) -> None:
+        """Like `divide`, but runs `work` in a task, and cancels it when its key moves."""
+        if self._name is not None:
+            text = "All processes of a named holder would get each key. Use a client without as_."
+            raise HoldfastError("invalid", text)
+        if self._lifecycle.is_draining:
+            raise closed_error()
+        fields = _claim_fields(None, None, lock_delay, metadata, None)
+        calls = _divide.Calls(
+            lambda lock: self._campaign(lock_target(lock, True, {"lockDelayMs": 0})),
+            lambda lock: self._campaign(lock_target(lock, False, fields)),
+            self.holders_async,
+            self.changes_async,
+            lambda: self._lifecycle.is_draining,
+        )
+        division = _divide.Division(calls, normalize("name", name), work, on_error)
+        await division.run(keys, seconds("refresh", refresh) or 5)
+
     def observe(self, name: str) -> Iterator[Leader | None]:
         """Yields an election's current leader and then each new one, or None while there is no leader."""
         return _changes.iterate(LeaderSource(self._nodes, normalize("name", name)), self._end_of_call())
@@ -270,17 +332,37 @@ class Holdfast:
     def changes_async(self, prefix: str = "", since: int | None = None) -> AsyncIterator[Json]:
         return _changes.iterate_async(self._change_source(prefix, since), self._end_of_call())
 
-    def holders(self, name: str) -> list[Holder]:
-        """Lists the lock's current holders. The result may be out of date by the time it arrives."""
+    def holders(self, name: str) -> Holders:
+        """Lists all holders of a lock or semaphore. The result may be out of date by the time it arrives."""
+        return _inspection.list_holders(self._open_nodes(), normalize("name", name))
+
+    async def holders_async(self, name: str) -> Holders:
+        return await self._on_worker(lambda: self.holders(name))
+
+    def semaphore_status(self, name: str) -> SemaphoreStatus | None:
+        """Reads a semaphore's capacity and use. Returns None if it is neither set nor in use."""
+        return _inspection.read_semaphore(self._open_nodes(), normalize("name", name))
+
+    async def semaphore_status_async(self, name: str) -> SemaphoreStatus | None:
+        return await self._on_worker(lambda: self.semaphore_status(name))
+
+    def set_capacity(self, name: str, capacity: int) -> None:
+        """Sets a semaphore's capacity, which overrides that of every acquire. Needs the `operate` role."""
+        _inspection.write_capacity(self._open_nodes(), normalize("name", name), capacity)
+
+    async def set_capacity_async(self, name: str, capacity: int) -> None:
+        await self._on_worker(lambda: self.set_capacity(name, capacity))
+
+    def _open_nodes(self) -> Nodes:
         if self._end_of_call().is_set():
             raise closed_error()
-        return _changes.list_holders(self._nodes, normalize("name", name))
+        return self._nodes
 
-    async def holders_async(self, name: str) -> list[Holder]:
+    async def _on_worker(self, call: Callable[[], T]) -> T:
         context = contextvars.copy_context()  # It shows whether the call is nested.
         runtime = self._runtime.get()
         workers = runtime.hold_workers if enclosing_blocks(self._lifecycle) else runtime.workers
-        return await workers.submit(lambda: context.run(self.holders, name)).result()
+        return await workers.submit(lambda: context.run(call)).result()
 
     def health(self) -> Health:
         """Reports whether a node responds within two seconds and knows a leader. Does not raise."""
@@ -474,7 +556,9 @@ class Holdfast:
             raise HoldfastError("invalid", text)
         check_type("value", value, str, "a string")
         fields = {"metadata": None if value is None else {"value": value}}
-        target = lock_target(normalize("name", name), False, fields)
+        return self._campaign(lock_target(normalize("name", name), False, fields))
+
+    def _campaign(self, target: Target) -> Lock:
         return self._create(target._replace(is_campaign=True, is_standby=True), None)
 
     def _end_of_call(self) -> threading.Event:

@@ -12,12 +12,13 @@ import tempfile
 import threading
 from typing import Iterator, Sequence
 
-from ._arguments import lock_path, normalize
+from ._arguments import normalize
 from ._errors import HoldfastError, expect_success
 from ._fake_hold import FakeHold
+from ._inspection import read_holders, write_capacity
 from ._nodes import Nodes
 
-__all__ = ["FakeHold", "dev_cluster", "revoke"]
+__all__ = ["FakeHold", "dev_cluster", "revoke", "set_capacity"]
 
 _PEER_PORT_OFFSET = 10
 
@@ -61,14 +62,20 @@ def dev_cluster(
 
 
 def revoke(endpoints: Sequence[str], name: str) -> None:
-    """Force-unlocks the lock. Its holders notice that with their next renewal, within a third of a TTL."""
+    """Force-unlocks a lock or semaphore. Its holders notice with their next renewal, in a third of a TTL."""
     with contextlib.closing(Nodes(endpoints, None, None, None)) as nodes:
-        holders = expect_success(nodes.request("GET", lock_path(normalize("name", name))))["holders"]
+        holders, _ = read_holders(nodes, normalize("name", name))
         if not holders:
             raise HoldfastError("not-found", f"{name} is not held")
         for holder in holders:
             path = f"/v1/claims/{holder['claimId']}:revoke"
             expect_success(nodes.request("POST", path, {"reason": "revoked by a test"}))
+
+
+def set_capacity(endpoints: Sequence[str], name: str, capacity: int) -> None:
+    """Sets a semaphore's capacity, as an operator would."""
+    with contextlib.closing(Nodes(endpoints, None, None, None)) as nodes:
+        write_capacity(nodes, normalize("name", name), capacity)
 
 
 def _wait_until_ready(process: subprocess.Popen[str], timeout: float) -> list[str] | None:

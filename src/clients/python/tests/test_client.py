@@ -674,6 +674,16 @@ def test_simulated_loss():
         hold.lost.wait()
 
 
+def test_simulated_capacity():
+    """gets the capacity that a test sets, and loses the permits that it revokes"""
+    endpoints = os.environ["HOLDFAST_ENDPOINTS"].split(",")
+    testing.set_capacity(endpoints, A, 2)
+    with raises(LockLost, "revoked by a test"), h.permits(A, 2, capacity=1) as hold:
+        assert h.semaphore_status(A).held == 2
+        testing.revoke(endpoints, A)
+        hold.lost.wait()
+
+
 def test_handler_exceptions():
     """propagates a signal handler's exception from inside a request, even if a socket could have raised it"""
     for error_type in (TimeoutError, ConnectionResetError, ValueError):

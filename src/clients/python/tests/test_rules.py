@@ -11,6 +11,7 @@ from holdfast import NotRecorded, name_of
 from holdfast._acknowledgment import next_seen
 from holdfast._address_table import AddressTable
 from holdfast._addresses import State
+from holdfast._assignment import assign, key_lock_of, place_keys, workers_lock_of
 from holdfast._backoff import (
     DEFAULT_TIMEOUT_SECONDS,
     REDIRECTS_MAX,
@@ -124,6 +125,18 @@ def run_queue(given):
             else:
                 queue.record_give_up(calls[step["id"]], now)
     return {"chosen": chosen}
+
+
+@rule("divide/locks")
+def run_divide_locks(given):
+    name = given["name"]
+    return {"workersLock": workers_lock_of(name), "keyLock": key_lock_of(name, given["key"])}
+
+
+@rule("divide/assign")
+def run_assign(given):
+    assignment = assign(set(given["workers"]), place_keys(set(given["keys"])))
+    return {"workers": [assignment[key] for key in given["keys"]]}
 
 
 @rule("names/encode")

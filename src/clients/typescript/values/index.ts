@@ -1,5 +1,6 @@
 /** The entry point for the CLI and the bridges: errors, resources and response parsers. */
 export { defaultLabel } from "./default-label.ts";
+export { keyLockOf, keysPrefixOf } from "./divide-names.ts";
 export {
   ClosedError,
   expectView,

@@ -10,6 +10,7 @@ const hashLength = 32;
  * `` withLock(`customer/${nameOf(id)}`, …) ``
  */
 export function nameOf(text: string): string {
+  if (text.length <= lengthMax && /^[A-Za-z0-9@-][\w.@-]*$/.test(text)) return text;
   const bytes = new TextEncoder().encode(text);
   let name = "";
   for (const byte of bytes) {

@@ -97,7 +97,9 @@ it("an option set to undefined counts as omitted, and type-checks under strict c
       readonly [Name in keyof Options]-?: undefined;
     };
   const given: HoldfastOptions = unset<HoldfastOptions>(clientOptions);
-  const cluster = await createTestCluster(unset<TestClusterOptions>({ members: 0, seed: 0, settings: 0 }));
+  const cluster = await createTestCluster(
+    unset<TestClusterOptions>({ members: 0, seed: 0, settings: 0, realWaitMs: 0 }),
+  );
   const holdfast = cluster.connect(given);
   const permits = unset<PermitOptions>(permitOptions);
 

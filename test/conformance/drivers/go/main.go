@@ -19,7 +19,7 @@ import (
 )
 
 const features = `shared permits slots several notes once named max-hold elections changes deadlock cancel check crowd position failover tls
-invalid clock callbacks break inspect supplier shutdown refresh outcomes measure interrupts`
+invalid clock callbacks break inspect supplier shutdown refresh outcomes measure interrupts divide`
 
 type fields = map[string]any
 
@@ -39,7 +39,10 @@ type request struct {
 	OverdueAfterMs              *int64
 	HandlesSigterm              bool
 	ByMs                        int64
-	Invalid                     bool
+	Invalid, Lingers            bool
+	Keys                        []string
+	TickMs                      *int64
+	Capacity                    *int
 	Resources                   []struct {
 		Lock, Semaphore, Mode string
 		Permits, Capacity     int
@@ -53,6 +56,7 @@ type call struct {
 	cancel context.CancelFunc
 	lock   *holdfast.Lock
 	resign func() error
+	keys   atomic.Pointer[[]string]
 }
 
 var (
@@ -175,12 +179,19 @@ func handle(r request, c *call) (result fields, err error) {
 	case "shutdown":
 		return fields{"drained": shutdown(duration(r.TimeoutMs))}, nil
 	case "holders":
-		holders, err := client.Holders(c.ctx, r.Name)
+		holders, revision, err := client.HoldersWithRevision(c.ctx, r.Name)
 		labels := []string{}
 		for _, holder := range holders {
 			labels = append(labels, holder.Label)
 		}
-		return fields{"labels": labels}, err
+		return fields{"labels": labels, "revision": revision}, err
+	case "semaphore":
+		return semaphore(r)
+	case "divide":
+		return nil, divide(r, c)
+	case "set-keys":
+		target.keys.Store(&r.Keys)
+		return nil, nil
 	case "revocation":
 		if revocation, ok := target.lock.Revocation(); ok {
 			return fields{"reason": revocation.Reason}, nil
@@ -352,6 +363,43 @@ func work(r request, c *call) error {
 	}
 	_, err := client.Once(background, r.Name, r.Key, run, options...)
 	return err
+}
+
+func semaphore(r request) (fields, error) {
+	if r.Capacity != nil {
+		if err := client.SetCapacity(background, r.Name, *r.Capacity); err != nil {
+			return nil, err
+		}
+	}
+	s, err := client.SemaphoreStatus(background, r.Name)
+	if s == nil {
+		return nil, err
+	}
+	return fields{"capacity": s.Capacity, "held": s.Held, "available": s.Available, "waiting": s.Waiting, "isSet": s.IsSet}, nil
+}
+
+func divide(r request, c *call) error {
+	c.keys.Store(&r.Keys)
+	keys := func(context.Context) ([]string, error) { return *c.keys.Load(), nil }
+	onError := func(key string, _ error) { emit(r, fields{"event": "failed", "key": key}) }
+	return clientOf(r).Divide(background, r.Name, keys, func(ctx context.Context, key string, lock *holdfast.Lock) error {
+		report := func(event string) { emit(r, fields{"event": event, "key": key, "fence": lock.Fence()}) }
+		if report("working"); r.Fails {
+			return errors.New("the work failed")
+		}
+		for r.TickMs != nil && ctx.Err() == nil {
+			select {
+			case <-time.After(duration(r.TickMs)):
+				report("tick")
+			case <-ctx.Done():
+			}
+		}
+		<-ctx.Done()
+		if report("signaled"); r.Lingers {
+			<-c.ctx.Done()
+		}
+		return nil
+	}, holdfast.DivideOptions{Refresh: max(200*time.Millisecond, time.Duration(len(r.Keys))*time.Millisecond), OnError: onError})
 }
 
 func cancelJob(r request, c *call) error {

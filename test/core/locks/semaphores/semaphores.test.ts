@@ -39,9 +39,32 @@ describe("a semaphore", () => {
     expect(b.acquire("s", "d", pool)).toEqual({ kind: "semaphore-unknown", name: "p" });
   });
 
-  it("accepts an acquire's capacity only if it matches the existing capacity", () => {
+  it.each([1, 4])("lets an operator's capacity override an acquire's of %i, from version 15", (capacity) => {
     const b = machine();
     b.semaphore("p", 3);
+    expect(b.acquire("s", "old", { ...pool, capacity })).toMatchObject({ kind: "capacity-conflict" });
+    b.raiseVersion();
+
+    expect(b.acquire("s", "c", { ...pool, permits: 2, capacity })).toMatchObject({
+      claim: { state: "held" },
+    });
+    expect(used(b)).toEqual({ capacity: 3, held: 2, cooling: 0 });
+  });
+
+  it("rejects a claim for slots if an operator's capacity could give it one beyond its own", () => {
+    const b = machine();
+    b.raiseVersion();
+    b.semaphore("p", 3);
+    const slots = (capacity: number) => ({ ...pool, capacity, slots: true });
+
+    expect(b.acquire("s", "c", slots(2))).toMatchObject({ kind: "capacity-conflict", capacity: 3 });
+    expect(b.acquire("s", "d", slots(4))).toMatchObject({ claim: { state: "held" } });
+  });
+
+  it("otherwise accepts an acquire's capacity only if it matches the existing capacity", () => {
+    const b = machine();
+    b.raiseVersion();
+    b.acquire("s", "first", { ...pool, capacity: 3 });
 
     expect(b.acquire("s", "c", { ...pool, capacity: 4 })).toMatchObject({
       kind: "capacity-conflict",

@@ -149,7 +149,7 @@ const triggers: Readonly<Record<ErrorCode, () => Promise<ApiTestResponse>>> = {
   "kind-mismatch": () => send("PUT", "/v1/semaphores/taken", { capacity: 1 }),
   "capacity-conflict": async () => {
     await send("PUT", "/v1/semaphores/pool", { capacity: 3 });
-    return send("POST", "/v1/semaphores/pool:acquire", { sessionId: session, capacity: 4 });
+    return send("POST", "/v1/semaphores/pool:acquire", { sessionId: session, capacity: 2, slots: true });
   },
   "in-use": async () => {
     await send("POST", "/v1/semaphores/busy:acquire", { sessionId: session, capacity: 2 });

@@ -21,7 +21,7 @@ import {
 } from "../../../../core/locks/records.ts";
 import { claimedPartOf, resourceRejectionOf } from "../../../../core/locks/resources.ts";
 import type { View } from "../../../node/contract.ts";
-import { ResponseBudget } from "../load-shedding/response-budget.ts";
+import { type ResponseBudget, renderWithinBudget } from "../load-shedding/response-budget.ts";
 import {
   delayedBy,
   holdMetadataView,
@@ -36,6 +36,12 @@ import {
 const queueShown = 100;
 /** Maximum number of holders listed for a shared lock or a semaphore. */
 const holdersShown = 100;
+const holdersPerPage = 1_000;
+
+export interface HolderQuery {
+  readonly fence?: string | undefined;
+  readonly after?: string | undefined;
+}
 
 /** Renders an unused lock, which is reported as free rather than as not found. */
 export function freeLockView(name: string, { state, revision }: View): LockView {
@@ -73,14 +79,19 @@ export function summaryOf(
 }
 
 /** Renders a lock as a list item, without its queue. */
-export function lockSummary(lock: LiveLock, view: View, budget: ResponseBudget, fence?: string): LockView {
+export function lockSummary(
+  lock: LiveLock,
+  view: View,
+  budget: ResponseBudget,
+  query: HolderQuery = {},
+): LockView {
   const { clusterTimeMs } = view;
   const leftMs = availableInMs(lock, clusterTimeMs);
   return {
     lock: lock.name,
     state: lockStateOf(lock, clusterTimeMs),
     ...(lock.mode === undefined ? undefined : { mode: lock.mode }),
-    holders: first(holdersOf(lock, fence), holdersShown, (claim) => holderView(claim, view, budget)),
+    ...holderPage(lock, query, budget, (claim) => holderView(claim, view, budget)),
     queueLength: lock.queue.size,
     ...waited(lock, view),
     ...(leftMs > 0 ? { availableInMs: leftMs } : undefined),
@@ -88,13 +99,13 @@ export function lockSummary(lock: LiveLock, view: View, budget: ResponseBudget, 
   };
 }
 
-export function lockView(lock: LiveLock, view: View, budget: ResponseBudget, fence?: string): LockView {
+export function lockView(lock: LiveLock, view: View, budget: ResponseBudget, query?: HolderQuery): LockView {
   const queue = first(lock.queue, queueShown, (claim) => ({
     ...queuedView(claim, view),
     mode: claimedPartOf(claim, lock)?.mode === "shared" ? ("shared" as const) : ("exclusive" as const),
   }));
   const isDelayed = lockStateOf(lock, view.clusterTimeMs) === "delayed";
-  const summary = lockSummary(lock, view, budget, fence);
+  const summary = lockSummary(lock, view, budget, query);
   return {
     ...summary,
     holders: withLeases(summary.holders, view),
@@ -111,7 +122,7 @@ export function semaphoreSummary(
   semaphore: LiveSemaphore,
   view: View,
   budget: ResponseBudget,
-  fence?: string,
+  query: HolderQuery = {},
 ): SemaphoreView {
   return {
     semaphore: semaphore.name,
@@ -119,7 +130,7 @@ export function semaphoreSummary(
     available: freePermits(semaphore),
     cooling: semaphore.cooling,
     isSet: semaphore.isSet,
-    holders: first(holdersOf(semaphore, fence), holdersShown, (claim): PermitHolderView => {
+    ...holderPage(semaphore, query, budget, (claim): PermitHolderView => {
       const claimed = claimedPartOf(claim, semaphore);
       const part =
         claimed?.mode === "permits" ? { permits: claimed.kept, ...slotsView(claimed) } : { permits: 0 };
@@ -135,7 +146,7 @@ export function semaphoreView(
   semaphore: LiveSemaphore,
   view: View,
   budget: ResponseBudget,
-  fence?: string,
+  query?: HolderQuery,
 ): SemaphoreView {
   const queue = first(semaphore.queue, queueShown, (claim) => {
     const claimed = claimedPartOf(claim, semaphore);
@@ -144,7 +155,7 @@ export function semaphoreView(
       permits: claimed?.mode === "permits" ? claimed.permits : 0,
     };
   });
-  const summary = semaphoreSummary(semaphore, view, budget, fence);
+  const summary = semaphoreSummary(semaphore, view, budget, query);
   return {
     ...summary,
     holders: withLeases(summary.holders, view),
@@ -252,8 +263,26 @@ function queuedView(
   };
 }
 
-function holdersOf({ holders }: LiveResource, fence: string | undefined): Iterable<Claim> {
-  return fence === undefined ? holders : [...holders].filter(({ grant }) => grant?.fence === Number(fence));
+/** Only a page after a fencing token sorts the holders, which takes time in proportion to their number. */
+function holderPage<Holder>(
+  { holders }: LiveResource,
+  { fence, after }: HolderQuery,
+  budget: ResponseBudget,
+  render: (claim: Claim) => Holder,
+): { readonly holders: readonly Holder[]; readonly nextAfter?: number } {
+  const fenceOf = ({ grant }: Claim): number => grant?.fence ?? 0;
+  if (fence !== undefined)
+    return { holders: [...holders].filter((claim) => fenceOf(claim) === Number(fence)).map(render) };
+  if (after === undefined) {
+    const shown = first(holders, holdersShown, render);
+    const isWhole = shown.length === holders.size && !budget.isUsedUp;
+    return isWhole ? { holders: shown } : { holders: shown, nextAfter: 0 };
+  }
+  const later = [...holders].filter((claim) => fenceOf(claim) > Number(after));
+  later.sort((a, b) => fenceOf(a) - fenceOf(b));
+  const shown = renderWithinBudget(later.slice(0, holdersPerPage), render, budget);
+  const last = shown.length < later.length ? later[shown.length - 1] : undefined;
+  return last === undefined ? { holders: shown } : { holders: shown, nextAfter: fenceOf(last) };
 }
 
 function first<T>(claims: Iterable<Claim>, max: number, render: (claim: Claim) => T): readonly T[] {

@@ -22,7 +22,10 @@ export function getLock(exchange: Exchange<"get-lock">): void {
       if (hasExpired(caller) && !isHeldBy(found, caller)) exchange.problem(expiredToken);
       else if (found === undefined) exchange.respond(200, freeLockView(name, view));
       else if (found.kind === "lock")
-        exchange.respond(200, lockView(found, view, exchange.budget(), query.fence));
+        exchange.respond(200, {
+          ...lockView(found, view, exchange.budget(), query),
+          readRevision: view.revision,
+        });
       else exchange.problem(kindMismatch(name, found.kind));
     },
     (view) => view.state.resources.get(resolveResourceName(view.state, requestedName))?.kind !== "semaphore",
@@ -42,7 +45,10 @@ export function getSemaphore(exchange: Exchange<"get-semaphore">): void {
       const found = view.state.resources.get(name);
       if (found === undefined) exchange.problem(semaphoreUnknown(name));
       else if (found.kind === "semaphore")
-        exchange.respond(200, semaphoreView(found, view, exchange.budget(), exchange.request.query.fence));
+        exchange.respond(200, {
+          ...semaphoreView(found, view, exchange.budget(), exchange.request.query),
+          readRevision: view.revision,
+        });
       else exchange.problem(kindMismatch(name, found.kind));
     },
     (view) => view.state.resources.get(resolveResourceName(view.state, requestedName))?.kind === "semaphore",

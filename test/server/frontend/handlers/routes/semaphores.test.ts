@@ -98,7 +98,7 @@ describe("creating a semaphore", () => {
 
     const created = await put(name, 5);
     const again = await put(name, 5);
-    const other = await acquire(name, { sessionId: mine, capacity: 4 });
+    const other = await acquire(name, { sessionId: mine, capacity: 4, slots: true });
 
     expect(created.status).toBe(201);
     expect(created.body).toEqual({
@@ -153,6 +153,7 @@ describe("semaphore permits", () => {
       revision: expect.any(Number),
     });
     expect(shown.body).toEqual({
+      readRevision: expect.any(Number),
       semaphore: name,
       capacity: 5,
       available: 3,

@@ -13,6 +13,7 @@ import com.example.holdfast.HoldfastException;
 import com.example.holdfast.HoldfastLock;
 import com.example.holdfast.HoldfastReadWriteLock;
 import com.example.holdfast.Job;
+import com.example.holdfast.Keys;
 import com.example.holdfast.LockEvent;
 import com.example.holdfast.LockLostException;
 import com.example.holdfast.LockRequest;
@@ -234,6 +235,34 @@ public final class ClientTest extends WithCluster {
     expect(0, lock.getHoldCount());
     expect("closed", expectThrows(HoldfastException.class, lock::lock).code());
     expect(true, client.getLock(name).tryLock());
+  }
+
+  @Test
+  public void anInterruptedDivideStopsItsJobsBeforeItReleasesTheirKeys() throws Exception {
+    String name = uniqueName();
+    BlockingQueue<String> steps = new LinkedBlockingQueue<>();
+    Checks.Task worker = new Checks.Task(() -> expectThrows(InterruptedException.class,
+        () -> client.divide(name, Keys.of(List.of("a")), (key, hold) -> {
+          steps.add(key);
+          expectThrows(InterruptedException.class, () -> Thread.sleep(30_000));
+          steps.add("stopped, valid: " + hold.isValid());
+        })));
+    expect("a", steps.take());
+    worker.thread.interrupt();
+    worker.join();
+    expect("stopped, valid: true", steps.poll());
+    expect(List.of(), client.holders(name + "/keys/a"));
+    expect(List.of(), client.holders(name + "/workers"));
+  }
+
+  @Test
+  public void aTestClusterSetsACapacityAndRevokesPermits() throws Exception {
+    String name = uniqueName();
+    cluster.setCapacity(name, 2);
+    Hold hold = client.acquire(LockRequest.of(Resource.permits(name, 2, 1)));
+    cluster.revoke(name);
+    hold.lost().get();
+    expectThrows(LockLostException.class, hold::close);
   }
 
   @Test

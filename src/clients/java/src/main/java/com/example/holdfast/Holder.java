@@ -2,7 +2,7 @@ package com.example.holdfast;
 
 import java.util.Map;
 
-/** A client that holds a lock. See {@link Holdfast#holders}. */
+/** A client that holds a lock or permits. See {@link Holdfast#holders}. */
 public final class Holder {
   private final Json holder;
 

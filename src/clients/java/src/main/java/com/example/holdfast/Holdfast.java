@@ -10,7 +10,6 @@ import java.util.concurrent.CompletionStage;
 import java.util.concurrent.ExecutionException;
 import java.util.function.Consumer;
 import java.util.function.Function;
-import java.util.stream.Collectors;
 
 /**
  * A client of a Holdfast cluster. It is thread-safe, and an application usually needs only one. All its holds share one
@@ -134,16 +133,49 @@ public final class Holdfast implements AutoCloseable {
   }
 
   /**
-   * Reads who holds a lock. The result may be outdated at once, so use it for display and never for exclusion.
+   * Reads who holds a lock or semaphore. The result may be outdated at once, so never use it for exclusion.
    *
-   * @param name the lock's name
-   * @return the holders: none, one, or several in shared mode
+   * @param name the name of the lock or semaphore
+   * @return all holders
    * @throws InterruptedException if the thread is interrupted
    */
   public List<Holder> holders(String name) throws InterruptedException {
-    return acquirer.sessions.readHolders(Names.normalize(name)).stream()
-        .map(Holder::new)
-        .collect(Collectors.toUnmodifiableList());
+    return holdersWithRevision(name);
+  }
+
+  /**
+   * Like {@link #holders}, with the revision from which to watch for {@link #changes}.
+   *
+   * @param name the name of the lock or semaphore
+   * @return all holders
+   * @throws InterruptedException if the thread is interrupted
+   */
+  public Holders holdersWithRevision(String name) throws InterruptedException {
+    return Holders.read(acquirer.sessions, Names.normalize(name));
+  }
+
+  /**
+   * Reads a semaphore's capacity and use.
+   *
+   * @param name the semaphore's name
+   * @return the status, or an empty value if the semaphore is neither set nor in use
+   * @throws InterruptedException if the thread is interrupted
+   */
+  public Optional<SemaphoreStatus> semaphoreStatus(String name) throws InterruptedException {
+    Response response = await(Request.get(Request.semaphorePath(Names.normalize(name))));
+    return response.hasCode("not-found") ? Optional.empty() : Optional.of(new SemaphoreStatus(response.orThrow()));
+  }
+
+  /**
+   * Sets a semaphore's capacity, which overrides that of every acquire until the semaphore is deleted. It needs the
+   * {@code operate} role.
+   *
+   * @param name the semaphore's name
+   * @param capacity the total number of permits
+   * @throws InterruptedException if the thread is interrupted
+   */
+  public void setCapacity(String name, int capacity) throws InterruptedException {
+    await(new Request("PUT", Request.semaphorePath(Names.normalize(name)), Map.of("capacity", capacity))).orThrow();
   }
 
   /**
@@ -256,6 +288,23 @@ public final class Holdfast implements AutoCloseable {
   }
 
   /**
+   * Divides the keys evenly among all clients that call this with the same name. It runs the job for each of this
+   * client's keys, on a thread of its own and under that key's lock. That thread is interrupted when the key moves, and
+   * the lock is released once the job has returned. If the job ends sooner, it is started again after a pause.
+   *
+   * <p>It retries through outages, and returns once a {@link #shutdown()} has stopped all jobs.
+   *
+   * @param name the prefix of the locks
+   * @param keys the keys, and the options
+   * @param job the work on one key, which must stop when it is interrupted
+   * @throws InterruptedException if the calling thread is interrupted, once all jobs have stopped
+   * @throws ExecutionException if the source of the keys fails at its first call
+   */
+  public void divide(String name, Keys keys, KeyJob job) throws InterruptedException, ExecutionException {
+    new Division(acquirer, name, keys, job).run();
+  }
+
+  /**
    * Creates a candidate that campaigns in the background. It takes part in the same elections as {@link #elect}.
    *
    * @param name the lock that represents leadership
@@ -299,8 +348,7 @@ public final class Holdfast implements AutoCloseable {
    * @throws HoldfastException with the reason, if the check fails
    */
   public void checkHealth() throws InterruptedException {
-    Sessions sessions = acquirer.sessions;
-    Response response = sessions.cluster.await(Request.health(), sessions.scopeForCaller());
+    Response response = await(Request.health());
     if (!response.isOk()) {
       throw response.error();
     }
@@ -375,6 +423,10 @@ public final class Holdfast implements AutoCloseable {
   @Override
   public void close() {
     closer.close();
+  }
+
+  private Response await(Request request) throws InterruptedException {
+    return acquirer.sessions.cluster.await(request, acquirer.sessions.scopeForCaller());
   }
 
   private <E extends Exception> boolean run(Once once, LockRequest request, Job<E> job) throws E, InterruptedException {

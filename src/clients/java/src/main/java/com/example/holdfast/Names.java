@@ -67,9 +67,12 @@ public final class Names {
 
   /** Returns the first bytes of the hash, in hex. */
   static String sha256(String text, int bytes) {
+    return String.format("%064x", new BigInteger(1, sha256(text.getBytes(UTF_8)))).substring(0, 2 * bytes);
+  }
+
+  static byte[] sha256(byte[] data) {
     try {
-      byte[] hash = MessageDigest.getInstance("SHA-256").digest(text.getBytes(UTF_8));
-      return String.format("%064x", new BigInteger(1, hash)).substring(0, 2 * bytes);
+      return MessageDigest.getInstance("SHA-256").digest(data);
     } catch (NoSuchAlgorithmException e) {
       throw new IllegalStateException("Every Java platform has SHA-256.", e);
     }

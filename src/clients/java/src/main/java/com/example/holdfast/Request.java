@@ -71,6 +71,10 @@ final class Request {
     return get("/v1/locks/" + escape(name));
   }
 
+  static String semaphorePath(String name) {
+    return "/v1/semaphores/" + escape(name);
+  }
+
   static String escape(String text) {
     return URLEncoder.encode(text, UTF_8).replace("+", "%20");
   }

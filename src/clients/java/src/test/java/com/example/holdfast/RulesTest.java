@@ -34,6 +34,10 @@ public final class RulesTest {
       rule("addresses/endpoints", RulesTest::endpoints),
       rule("addresses/table", RulesTest::table),
       rule("call-queue/queue", RulesTest::queue),
+      rule("divide/locks", given -> Map.of(
+          "workersLock", Assignment.workersLockOf(given.string("name")),
+          "keyLock", Assignment.keyLockOf(given.string("name"), given.string("key")))),
+      rule("divide/assign", RulesTest::assign),
       rule("names/encode", given -> Map.of("name", Names.of(given.string("text")))),
       rule("resends/request", RulesTest::resend),
       rule("resends/quiet", RulesTest::quiet),
@@ -112,6 +116,16 @@ public final class RulesTest {
   private static Map<String, ?> backoff(Json given) {
     int pauses = (int) given.number("pauses");
     return Map.of("pauseMs", Backoff.pauseMs(pauses, given.number("ceilingMs"), given.number("retryAfterMs")));
+  }
+
+  private static Map<String, ?> assign(Json given) {
+    Set<Long> workers = new TreeSet<>();
+    given.list("workers").forEach(each -> workers.add(each.number()));
+    Map<String, Long> keys = Assignment.placeKeys(new TreeSet<>(stringsOf(given, "keys")));
+    Map<String, Long> assignment = Assignment.assign(workers, keys);
+    List<Long> result = new ArrayList<>();
+    stringsOf(given, "keys").forEach(key -> result.add(assignment.get(key)));
+    return Map.of("workers", result);
   }
 
   private static Map<String, ?> queue(Json given) {

@@ -2,6 +2,7 @@ package com.example.holdfast.testing;
 
 import static java.nio.charset.StandardCharsets.UTF_8;
 
+import com.example.holdfast.Holder;
 import com.example.holdfast.Holdfast;
 import java.io.IOException;
 import java.io.UncheckedIOException;
@@ -87,15 +88,40 @@ public final class TestCluster implements AutoCloseable {
   }
 
   /**
-   * Simulates a loss with {@code holdfast revoke}. The holder is notified with its next renewal, so wait for
+   * Sets a semaphore's capacity, as an operator would.
+   *
+   * @param name the semaphore's name
+   * @param capacity the total number of permits
+   * @throws InterruptedException if the thread is interrupted
+   */
+  public void setCapacity(String name, int capacity) throws InterruptedException {
+    try (Holdfast operator = client()) {
+      operator.setCapacity(name, capacity);
+    }
+  }
+
+  /**
+   * Revokes all holds of a lock or semaphore. A holder is notified with its next renewal, so wait for
    * {@link com.example.holdfast.Hold#lost}.
    *
-   * @param name the lock's name
+   * @param name the name of the lock or semaphore
    * @throws IOException if the command fails
    * @throws InterruptedException if the thread is interrupted
    */
   public void revoke(String name) throws IOException, InterruptedException {
-    ProcessBuilder builder = new ProcessBuilder(program(), "revoke", name, "--reason", "test");
+    try (Holdfast operator = client()) {
+      List<Holder> holders = operator.holders(name);
+      if (holders.isEmpty()) {
+        throw new IOException("\"" + name + "\" is not held.");
+      }
+      for (Holder holder : holders) {
+        revoke(name, holder.fence());
+      }
+    }
+  }
+
+  private void revoke(String name, long fence) throws IOException, InterruptedException {
+    ProcessBuilder builder = new ProcessBuilder(program(), "revoke", name, "--fence", "" + fence, "--reason", "test");
     builder.environment().keySet().removeIf(key -> key.startsWith("HOLDFAST_"));
     builder.environment().put("HOLDFAST_ENDPOINTS", endpoint());
     Process command = builder.redirectErrorStream(true).start();
