@@ -45,6 +45,7 @@ test("the CLI has exactly the expected commands", () => {
     "holdfast revoke",
     "holdfast jobs",
     "holdfast jobs rm",
+    "holdfast keys",
     "holdfast note",
     "holdfast notes",
     "holdfast notes ls",

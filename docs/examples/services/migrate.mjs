@@ -5,7 +5,7 @@ export function migrate(holdfast, pool, migrations) {
   return holdfast.withLock("shop/migrate", async (lock) => {
     await pool.query("CREATE TABLE IF NOT EXISTS fences (name TEXT PRIMARY KEY, fence BIGINT NOT NULL)");
     await pool.query("CREATE TABLE IF NOT EXISTS migrations (name TEXT PRIMARY KEY)");
-    for (const [name, sql] of Object.entries(migrations))
+    for (const [name, sql] of migrations)
       await fenced(pool, lock, async (db) => {
         const { rowCount } = await db.query("INSERT INTO migrations VALUES ($1) ON CONFLICT DO NOTHING", [
           name,

@@ -30,7 +30,7 @@ export const jobCommands: CommandTable = {
   "keys <name> [key...]": {
     summary: "show which worker has each key of a library's divide call",
     details: [
-      "A key is held, delayed (in a lock-delay), failed (within the last minute) or none. Exits with 1 unless all keys are held.",
+      "A key is held, delayed (in a lock-delay), failed (or lost, within the last minute) or none. Exits with 1 unless all keys are held.",
       "The cluster knows only the keys that are in use or have just failed, so pass the expected keys to find all that have no worker.",
     ],
     operands: { name: "the name that the workers pass to divide", key: "a key that must have a worker" },

@@ -80,7 +80,7 @@ func (c *Client) acquireSpec(ctx context.Context, spec *claimSpec, wait time.Dur
 		return nil, ErrClosed
 	}
 	defer c.drain.add(-1)
-	a := &acquisition{claimSpec: spec, client: c, wait: wait}
+	a := &acquisition{claimSpec: spec, client: c, wait: wait, isDetached: spec.hasOwnOwner}
 	if spec.maxWait != nil && *spec.maxWait == 0 {
 		a.wait = 0
 	} else if spec.maxWait != nil {

@@ -56,14 +56,14 @@ func (c *Client) Divide(ctx context.Context, name string, keys KeySource, work K
 		return ErrClosed
 	}
 	d := &division{client: c, name: name, work: work, options: options, running: map[string]context.CancelFunc{}, changed: make(chan struct{}, 1)}
-	if err := d.readKeys(ctx, keys); err != nil {
-		return err
-	}
 	d.ctx, d.stop = context.WithCancel(ctx)
 	defer d.stop()
 	// The end of a shutdown's waits must not end d.ctx, which would interrupt the jobs that the work is finishing.
 	waiting, stopWaiting := joined(d.ctx, c.drain.ctx)
 	defer stopWaiting()
+	if err := d.readKeys(waiting, keys); err != nil && c.drain.ctx.Err() == nil {
+		return err
+	}
 	for _, part := range []func(context.Context) error{d.join, d.watch, d.rebalance, func(ctx context.Context) error { return d.refresh(ctx, keys) }} {
 		part := part
 		d.spawn(func() { d.end(waiting, part(waiting)) })
@@ -126,8 +126,11 @@ func (d *division) join(ctx context.Context) error {
 		<-ctx.Done()
 		d.change(func() { d.self = 0 })
 		return nil
-	}, Shared(), LockDelay(0))
+	}, Shared(), LockDelay(0), withOwnOwner)
 }
+
+// withOwnOwner keeps a claim from joining the owner of a lock that encloses Divide, because each key is released independently.
+func withOwnOwner(spec *claimSpec) { spec.hasOwnOwner = true }
 
 var errMissed = errors.New("changes were missed")
 
@@ -263,11 +266,12 @@ func (d *division) maybeStart(waiting context.Context, key string) {
 
 func (d *division) runUntilStopped(ctx context.Context, key string) {
 	lead := func(ctx context.Context, lock *Lock) error { return d.work(ctx, key, lock) }
+	options := append(slices.Clone(d.options.Lock), withOwnOwner)
 	waiting, stop := joined(ctx, d.client.drain.ctx)
 	defer stop()
 	for pause := keyBackoffMin; waiting.Err() == nil; pause = min(2*pause, keyBackoffMax) {
 		begun := time.Now()
-		err := d.client.Elect(ctx, keyLockOf(d.name, key), "", lead, d.options.Lock...)
+		err := d.client.Elect(ctx, keyLockOf(d.name, key), "", lead, options...)
 		if err != nil && ctx.Err() == nil && !errors.Is(err, ErrClosed) {
 			d.report(key, err)
 		}

@@ -40,3 +40,14 @@ func TestDivideFailsWithItsFirstKeys(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 }
+
+func TestDivideEndsAtAShutdownDuringItsFirstKeys(t *testing.T) {
+	t.Parallel()
+	client := newClient(t, Options{})
+
+	check(t, client.Divide(background, "x", func(ctx context.Context) ([]string, error) {
+		client.BeginShutdown(background)
+		<-ctx.Done()
+		return nil, ctx.Err()
+	}, nil, DivideOptions{}))
+}

@@ -131,6 +131,7 @@ type claimSpec struct {
 	isForWork    bool
 	isStandby    bool // A long wait is expected, and raises no alert.
 	isCampaign   bool
+	hasOwnOwner  bool
 	begun        time.Time // When the call began.
 }
 

@@ -4,12 +4,14 @@
  */
 import { setMaxListeners } from "node:events";
 import { resourceNameOf } from "../../api/names.ts";
+import type { ChangeView } from "../../api/types.ts";
 import type { OptionTypes } from "../../base/check-options.ts";
 import { errorMessageOf } from "../../base/error-message.ts";
-import { type LockOptions, signalIn, type Term } from "./acquire/options.ts";
+import { type ChangesOptions, type LockOptions, signalIn, type Term } from "./acquire/options.ts";
 import { assign, type PlacedKey, placeKeys } from "./assignment.ts";
 import { type ElectionContext, elect } from "./elections.ts";
-import type { Holdfast } from "./interface.ts";
+import type { Holders } from "./inspection.ts";
+import type { MissedChanges } from "./protocol/changes.ts";
 import { deriveController, sleep, untilAborted } from "./transport/abort.ts";
 import { jitter } from "./transport/host.ts";
 import { callHook } from "./values/call-hook.ts";
@@ -39,7 +41,10 @@ export const divideOptions: OptionTypes<DivideOptions> = {
   onError: ["function"],
 };
 
-export type DivideContext = ElectionContext & Pick<Holdfast, "holders" | "changes">;
+export interface DivideContext extends ElectionContext {
+  holders(name: string): Promise<Holders>;
+  changes(prefix: string, options: ChangesOptions): AsyncIterable<ChangeView | MissedChanges>;
+}
 
 /** Changes within this time cause one rebalance. */
 const settleMs = 500;
@@ -74,6 +79,9 @@ export class Division {
 
   /** Resolves once it has been stopped, and all callbacks have returned. */
   async run(keys: DivideKeys): Promise<void> {
+    const { draining } = this.#context;
+    const stop = (): void => this.#stop.abort(draining.reason);
+    draining.addEventListener("abort", stop);
     this.#spawn(async () => {
       await this.#readKeys(keys);
       for (const part of [this.#rebalance, this.#join, this.#watch]) this.#spawn(() => part.call(this));
@@ -81,6 +89,7 @@ export class Division {
     });
     while (this.#tasks.size > 0) await Promise.all(this.#tasks);
     this.#unlink();
+    draining.removeEventListener("abort", stop);
     if (this.#failure !== undefined) throw this.#failure.error;
   }
 
@@ -135,8 +144,9 @@ export class Division {
   }
 
   async #refresh(source: DivideKeys): Promise<void> {
+    const { refreshMs = 0 } = this.#options;
     for (;;) {
-      await sleep(this.#options.refreshMs ?? 5_000, this.#stop.signal, this.#context.host);
+      await sleep(refreshMs > 0 ? refreshMs : 5_000, this.#stop.signal, this.#context.host);
       try {
         await this.#readKeys(source);
       } catch (error) {

@@ -298,7 +298,7 @@ function resolveRequest(state: MachineState, request: ResourceRequest): ClaimedR
   const capacity = known?.capacity ?? request.capacity;
   if (capacity === undefined) return { kind: "semaphore-unknown", name };
   const { capacity: assumed = capacity } = request;
-  // A caller may use its slots as indexes, so none must reach the capacity that it assumes.
+  // A caller may use its slots as indexes, and expects them below the capacity that it assumes.
   const isOverridden =
     known?.isSet === true &&
     !oldRulesOf(state).setCapacityMustMatch &&

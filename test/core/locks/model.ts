@@ -515,14 +515,17 @@ export class Model {
           return this.#deny(s, a, `already-held ${held.id}`);
       }
     }
-    for (const { name, mode, permits, capacity: named } of a.resources) {
+    for (const { name, mode, permits, capacity: named, isNumbered } of a.resources) {
       const kind = this.#kindOf(name);
       if (kind !== undefined && kind !== (mode === "permits" ? "semaphore" : "lock"))
         return this.#deny(s, a, "kind-mismatch");
       if (mode !== "permits") continue;
       const capacity = this.semaphores.get(name)?.capacity ?? named;
       if (capacity === undefined) return this.#deny(s, a, "semaphore-unknown");
-      if (named !== undefined && named !== capacity) return this.#deny(s, a, "capacity-conflict");
+      const isOverridden =
+        this.semaphores.get(name)?.isSet === true && !(isNumbered && Number(named) < capacity);
+      if (named !== undefined && named !== capacity && !isOverridden)
+        return this.#deny(s, a, "capacity-conflict");
       if (permits > capacity) return this.#deny(s, a, "exceeds-capacity");
       if (!this.semaphores.has(name)) this.semaphores.set(name, { capacity, isSet: false });
     }

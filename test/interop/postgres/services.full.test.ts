@@ -46,10 +46,13 @@ describe.skipIf(initdb === undefined)("on PostgreSQL,", () => {
 
   // This also creates the table `fences`.
   it("ten replicas apply each migration once, and a failed one is not recorded", async () => {
-    const migrations = { first: "CREATE TABLE runs (id INT)", second: "INSERT INTO runs VALUES (1)" };
+    const migrations = [
+      ["009", "CREATE TABLE runs (id INT)"],
+      ["100", "INSERT INTO runs VALUES (1)"],
+    ];
 
     await Promise.all(Array.from({ length: 10 }, () => migrate(connect(), pool, migrations)));
-    await expect(migrate(connect(), pool, { broken: "NOT SQL" })).rejects.toThrow("syntax error");
+    await expect(migrate(connect(), pool, [["broken", "NOT SQL"]])).rejects.toThrow("syntax error");
 
     expect(await numberOf("SELECT count(*) FROM runs")).toBe(1);
     expect(await numberOf("SELECT count(*) FROM migrations")).toBe(2);

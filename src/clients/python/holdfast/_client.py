@@ -316,7 +316,7 @@ class Holdfast:
             lambda: self._lifecycle.is_draining,
         )
         division = _divide.Division(calls, normalize("name", name), work, on_error)
-        await division.run(keys, seconds("refresh", refresh) or 5)
+        await division.run(keys, seconds("refresh", refresh) or 0)
 
     def observe(self, name: str) -> Iterator[Leader | None]:
         """Yields an election's current leader and then each new one, or None while there is no leader."""

@@ -7,7 +7,6 @@ lose time, but never run a key twice. The blocking form runs the same tasks, and
 from __future__ import annotations
 
 import asyncio
-import contextlib
 import functools
 import inspect
 import random
@@ -17,7 +16,7 @@ from typing import Any, AsyncIterator, Awaitable, Callable, Coroutine, Iterable,
 from ._arguments import check_finished
 from ._assignment import assign, key_lock_of, place_keys, workers_lock_of
 from ._clock import monotonic
-from ._concurrency import Job, run_in_thread
+from ._concurrency import SLICE_SECONDS, Job, run_in_thread
 from ._elections import elect_async
 from ._errors import HoldfastError, Json
 from ._events import logger, warn_visibly
@@ -61,11 +60,21 @@ class Division:
 
     async def run(self, source: AsyncKeys, refresh: float) -> None:
         """Returns after a shutdown, and raises a failure or its cancellation, once all work has ended."""
-        self._keys = place_keys(await _read_keys(source))
+        first = asyncio.ensure_future(_read_keys(source))
+        try:
+            while not first.done():
+                if self._calls.is_draining():
+                    return
+                await asyncio.wait([first], timeout=SLICE_SECONDS)
+        finally:
+            first.cancel()
+        self._keys = place_keys(first.result())
         parts: list[Coroutine[Any, Any, None]] = [self._join(), self._watch(), self._rebalance()]
         if callable(source):
-            parts.append(self._refresh(source, refresh))
-        tasks = [asyncio.ensure_future(each) for each in parts]
+            parts.append(self._refresh(source, refresh if refresh > 0 else 5))
+        tasks: list[asyncio.Future[None]] = [asyncio.ensure_future(each) for each in parts]
+        for task in tasks:  # Otherwise asyncio logs the errors that a shutdown causes.
+            task.add_done_callback(lambda each: each.cancelled() or each.exception())
         try:
             done, _ = await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
             if not self._calls.is_draining():
@@ -76,7 +85,8 @@ class Division:
                 task.cancel()
             # A shutdown stops the running callbacks itself, after their run-once jobs.
             self._stop(self._pausing if self._calls.is_draining() else self._running)
-            await _wait_uncancelled([*tasks, *self._running.values()])
+            tasks += self._running.values()
+            await _wait_uncancelled(lambda: all(each.done() for each in tasks), lambda: asyncio.wait(tasks))
 
     async def _join(self) -> None:
         """Leaves as soon as it is stopped, so that the successors queue while the callbacks finish."""
@@ -160,7 +170,7 @@ class Division:
         while True:
             begun, failure = monotonic(), None
             try:
-                await elect_async(lock, functools.partial(self._work, key))
+                await elect_async(lock, functools.partial(self._run_work, key))
             except Exception as error:
                 failure = error
             if key in self._stopping or self._calls.is_draining():
@@ -173,6 +183,14 @@ class Division:
             await asyncio.sleep(pause * random.SystemRandom().uniform(0.5, 1))
             self._pausing.discard(key)
             pause = min(2 * pause, _BACKOFF_SECONDS_MAX)
+
+    async def _run_work(self, key: str, hold: Hold) -> None:
+        try:
+            await self._work(key, hold)
+        except asyncio.CancelledError as error:
+            if key in self._stopping or hold.lost.is_set():
+                raise
+            raise RuntimeError("the work raised CancelledError, although it was not stopped") from error
 
     def _report(self, key: str | None, error: Exception) -> None:
         if self._on_error is None:
@@ -196,22 +214,19 @@ def on_thread(work: Callable[[str, Hold], object]) -> KeyWork:
         finally:
             if not job.done.is_set():
                 stop_term(hold)
-                await _wait_uncancelled([asyncio.ensure_future(job.done.wait_async())])
+                await _wait_uncancelled(job.done.is_set, job.done.wait_async)
 
     return run
 
 
-async def _wait_uncancelled(tasks: list[asyncio.Future[Any]]) -> None:
+async def _wait_uncancelled(is_over: Callable[[], bool], wait: Callable[[], Awaitable[object]]) -> None:
     """The locks must outlast the work, so a cancellation is raised only afterwards."""
     cancellation = None
-    while not all(each.done() for each in tasks):
+    while not is_over():
         try:
-            await asyncio.wait(tasks)
+            await wait()
         except asyncio.CancelledError as error:
             cancellation = error
-    for each in tasks:
-        with contextlib.suppress(asyncio.CancelledError):
-            each.exception()  # Otherwise asyncio logs it.
     if cancellation is not None:
         raise cancellation
 

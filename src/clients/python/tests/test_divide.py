@@ -3,6 +3,7 @@
 import asyncio
 import os
 import signal
+import sys
 import time
 
 from scenario import A, B, h, other, raises, run_named_test, until_async, view
@@ -72,6 +73,42 @@ def test_keyboard_interrupt():
         h.divide(A, ["a"], work)
 
     assert states == ["held"] and view(f"{A}/keys/a")["state"] == "free"
+
+
+def test_exit_while_stopping():
+    """keeps a stopping callback's lock although an exception leaves the event loop"""
+    signal.signal(signal.SIGTERM, lambda *_: sys.exit())
+    keys, states = ["a"], []
+
+    def work(_, hold):
+        keys.clear()
+        hold.lost.wait()
+        os.kill(os.getpid(), signal.SIGTERM)
+        time.sleep(0.5)
+        states.append(view(hold.name)["state"])
+
+    with raises(SystemExit):
+        h.divide(A, lambda: keys, work, refresh=0.1)
+
+    assert states == ["held"]
+
+
+async def test_own_cancellation():
+    """reports work that raises CancelledError by itself as failed"""
+    failures = []
+
+    async def work(*_):
+        raise asyncio.CancelledError
+
+    task = asyncio.ensure_future(h.divide_async(A, ["a"], work, on_error=lambda key, _: failures.append(key)))
+    await until_async(lambda: failures)
+
+    assert await h.shutdown_async() and await task is None and set(failures) == {"a"}
+
+
+def test_shutdown_before_keys():
+    """returns at a shutdown although its first keys never arrive"""
+    assert h.divide(A, lambda: h.begin_shutdown() or time.sleep(600), print) is None
 
 
 def test_wrong_use():

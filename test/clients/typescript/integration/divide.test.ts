@@ -62,6 +62,14 @@ describe("divide", () => {
     expect(await leaving.holdfast.holders("queue/workers")).toHaveLength(1);
   });
 
+  it("ends at a shutdown although its first list of keys never arrives", async () => {
+    const worker = startWorker(() => new Promise(() => undefined));
+
+    await worker.holdfast.shutdown();
+
+    await expect(worker.done).resolves.toBeUndefined();
+  });
+
   it("starts 128 keys at first, and then doubles their number", async () => {
     const worker = startWorker(Array.from({ length: 600 }, (_, i) => `${i}`));
     const counts = new Set<number>();

@@ -55,7 +55,9 @@ describe("a semaphore", () => {
     const b = machine();
     b.raiseVersion();
     b.semaphore("p", 3);
-    const slots = (capacity: number) => ({ ...pool, capacity, slots: true });
+    const slots = (capacity: number) => ({
+      resources: [{ kind: "semaphore", name: "p", permits: 1, capacity, isNumbered: true }] as const,
+    });
 
     expect(b.acquire("s", "c", slots(2))).toMatchObject({ kind: "capacity-conflict", capacity: 3 });
     expect(b.acquire("s", "d", slots(4))).toMatchObject({ claim: { state: "held" } });

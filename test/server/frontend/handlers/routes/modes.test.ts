@@ -47,6 +47,7 @@ describe("shared mode", () => {
     expect(first.body["resources"]).toEqual([{ lock, mode: "shared", sequencer: expect.any(String) }]);
     expect(body).toEqual({
       lock,
+      readRevision: expect.any(Number),
       state: "held",
       mode: "shared",
       holders: [

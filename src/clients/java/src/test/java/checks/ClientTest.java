@@ -256,6 +256,27 @@ public final class ClientTest extends WithCluster {
   }
 
   @Test
+  public void divideStopsAlthoughItsErrorListenerSwallowsTheInterrupt() throws Exception {
+    BlockingQueue<String> failures = new LinkedBlockingQueue<>();
+    Keys keys = Keys.of(List.of("a")).errorListener((key, error) -> {
+      failures.add(key);
+      try {
+        Thread.sleep(Long.MAX_VALUE);
+      } catch (InterruptedException e) {
+        failures.add("interrupted");
+      }
+    });
+    Checks.Task worker = new Checks.Task(() -> expectThrows(InterruptedException.class,
+        () -> client.divide(uniqueName(), keys, (key, hold) -> {
+          throw new IOException("failed");
+        })));
+    expect("a", failures.take());
+    worker.thread.interrupt();
+    worker.join();
+    expect(List.of("interrupted"), List.copyOf(failures));
+  }
+
+  @Test
   public void aTestClusterSetsACapacityAndRevokesPermits() throws Exception {
     String name = uniqueName();
     cluster.setCapacity(name, 2);

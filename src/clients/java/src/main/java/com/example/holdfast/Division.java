@@ -61,6 +61,7 @@ final class Division {
   synchronized void run() throws InterruptedException, ExecutionException {
     cluster.activity.pause(0);
     try {
+      startPart(() -> cluster.activity.pause(Long.MAX_VALUE)); // Ends at a shutdown, even without the first keys.
       startPart(this::refresh);
       while (!isOver) {
         wait();
@@ -143,6 +144,10 @@ final class Division {
 
   private synchronized boolean isOpen() {
     return !isOver;
+  }
+
+  private synchronized boolean isAssigned(String key) {
+    return !isOver && assigned.contains(key);
   }
 
   private synchronized void setKeys(Set<String> next) {
@@ -248,7 +253,8 @@ final class Division {
 
   private void runUntilStopped(String key) throws InterruptedException {
     LockRequest request = source.options.apply(LockRequest.of(Assignment.keyLockOf(name, key)));
-    for (long pauseMs = BACKOFF_MIN_MS; ; pauseMs = Math.min(2 * pauseMs, BACKOFF_MAX_MS)) {
+    // The error listener may have swallowed the interrupt.
+    for (long pauseMs = BACKOFF_MIN_MS; isAssigned(key); pauseMs = Math.min(2 * pauseMs, BACKOFF_MAX_MS)) {
       long begun = Clock.now();
       try {
         new Campaign(acquirer, request, hold -> job.run(key, hold)).run();

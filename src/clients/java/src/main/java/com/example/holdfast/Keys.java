@@ -40,11 +40,12 @@ public final class Keys {
    * Uses keys that change. If a later call of the source fails, the last keys stay in use.
    *
    * @param source returns the current keys
-   * @param refresh how often it is called
+   * @param refresh how often it is called; zero means every five seconds
    * @return the keys
    */
   public static Keys from(Callable<? extends Collection<String>> source, Duration refresh) {
-    return new Keys(source, Math.max(1, Clock.toMillis(refresh)), null, UnaryOperator.identity());
+    long refreshMs = refresh.isNegative() || refresh.isZero() ? 5_000 : Clock.toMillis(refresh);
+    return new Keys(source, refreshMs, null, UnaryOperator.identity());
   }
 
   /**
