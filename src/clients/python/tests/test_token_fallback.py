@@ -8,7 +8,7 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from holdfast import Holdfast
 from holdfast._supplier import Supplier
 
-ACCEPTED = 200, {"holders": []}
+ACCEPTED = 200, {"holders": [], "revision": 1}
 responses = {"old": ACCEPTED, "new": (503, {"code": "no-leader", "reason": "jwt-key"})}
 has_fallen_back, may_continue = threading.Event(), threading.Event()
 
