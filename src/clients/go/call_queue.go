@@ -5,6 +5,7 @@ package holdfast
 
 import (
 	"container/list"
+	"math"
 	"time"
 )
 
@@ -48,14 +49,16 @@ func (q *callQueue) next(now time.Time) *queuedCall {
 	if float64(q.taken+1) > placesInitial+q.added || q.waiting.Len() == 0 {
 		return nil
 	}
-	chosen := q.waiting.Front()
+	chosen, responses := q.waiting.Front(), q.responses
 	if now.Sub(q.gaveUpAt) < giveUpValidity {
 		if q.turns++; q.turns%oldestEvery != 0 {
 			chosen = q.waiting.Back()
+		} else {
+			responses = math.MaxInt // Its wait has made it likely to give up, which then says nothing about the cluster.
 		}
 	}
 	c := q.waiting.Remove(chosen).(*queuedCall)
-	c.element, c.responsesBefore = nil, q.responses
+	c.element, c.responsesBefore = nil, responses
 	q.taken++
 	if c.isLate = q.waiting.Len() > 0 && !c.deadline.IsZero() && c.deadline.Sub(now) < q.response; c.isLate {
 		q.gaveUpAt = now

@@ -23,7 +23,7 @@ class QueuedCall:
         self.deadline = deadline  # Infinite if it is unknown, and for a try-lock.
         # Set with its place if it would miss its deadline. It must then free the place, and fail unsent.
         self.is_late = False
-        self.responses_before = 0  # The queue's count when it got its place.
+        self.responses_before = 0.0  # The queue's count when it got its place.
 
 
 C = TypeVar("C", bound=QueuedCall)
@@ -46,11 +46,12 @@ class CallQueue(Generic[C]):
         """Gives a free place to the oldest call or, while callers give up, to the newest."""
         if len(self.taken) + 1 > self._places or not self._waiting:
             return None
-        is_newest_first = now - self._gave_up_at < _GIVE_UP_VALID_SECONDS
-        self._turns += is_newest_first
-        is_newest_first = is_newest_first and self._turns % _OLDEST_EVERY != 0
-        call = next(reversed(self._waiting) if is_newest_first else iter(self._waiting))
-        call.responses_before = self._responses
+        is_giving_up = now - self._gave_up_at < _GIVE_UP_VALID_SECONDS
+        self._turns += is_giving_up
+        is_oldests_turn = is_giving_up and self._turns % _OLDEST_EVERY == 0
+        call = next(reversed(self._waiting) if is_giving_up and not is_oldests_turn else iter(self._waiting))
+        # The oldest call's wait has made it likely to give up, which then says nothing about the cluster.
+        call.responses_before = math.inf if is_oldests_turn else self._responses
         self.taken.add(call)
         self._waiting.pop(call, None)
         call.is_late = bool(self._waiting) and call.deadline - now < self._response

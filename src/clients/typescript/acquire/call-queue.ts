@@ -54,10 +54,13 @@ export class CallQueue<Entry extends QueuedCall> {
   next(nowMs: number): Entry | undefined {
     const { oldest, newest } = this.#waiting;
     if (oldest === undefined || newest === undefined || this.#taken + 1 > this.#places) return undefined;
-    const isNewestFirst = nowMs - this.#gaveUpAtMs < giveUpValidMs && ++this.#turns % oldestEvery !== 0;
-    const call = isNewestFirst ? newest : oldest;
+    const isGivingUp = nowMs - this.#gaveUpAtMs < giveUpValidMs;
+    const isOldestsTurn = isGivingUp && ++this.#turns % oldestEvery === 0;
+    const call = isGivingUp && !isOldestsTurn ? newest : oldest;
     this.#remove(call);
     this.#take(call);
+    // Its wait has made it likely to give up, which then says nothing about the cluster.
+    if (isOldestsTurn) call.responsesBefore = Infinity;
     call.isLate = this.#nodes.size > 0 && call.deadlineMs - nowMs < this.#responseMs;
     if (call.isLate) this.#gaveUpAtMs = nowMs;
     return call;

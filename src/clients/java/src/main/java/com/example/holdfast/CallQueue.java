@@ -55,10 +55,12 @@ final class CallQueue<E extends CallQueue.Entry> {
     if (taken + 1 > places || waiting.isEmpty()) {
       return null;
     }
-    boolean isNewestFirst = now - gaveUpAt < GIVE_UP_VALID_MS && ++turns % OLDEST_EVERY != 0;
-    E call = (isNewestFirst ? waiting.pollLastEntry() : waiting.pollFirstEntry()).getValue();
+    boolean isGivingUp = now - gaveUpAt < GIVE_UP_VALID_MS;
+    boolean isOldestsTurn = isGivingUp && ++turns % OLDEST_EVERY == 0;
+    E call = (isGivingUp && !isOldestsTurn ? waiting.pollLastEntry() : waiting.pollFirstEntry()).getValue();
     taken++;
-    call.responsesBefore = responses;
+    // The oldest call's wait has made it likely to give up, which then says nothing about the cluster.
+    call.responsesBefore = isOldestsTurn ? Long.MAX_VALUE : responses;
     call.isLate = !waiting.isEmpty() && call.deadline != NO_DEADLINE && call.deadline - now < responseMs;
     if (call.isLate) {
       gaveUpAt = now;
