@@ -11,7 +11,7 @@ import contextlib
 import contextvars
 import sys
 import threading
-from typing import Any, Callable, Generator, Generic, Iterable, TypeVar
+from typing import Any, Awaitable, Callable, Generator, Generic, Iterable, TypeVar
 
 from ._clock import monotonic
 
@@ -45,6 +45,18 @@ def wait_in_slices(event: threading.Event, seconds: float, tick: Tick) -> bool:
     while not event.wait(min(SLICE_SECONDS, until - monotonic())) and monotonic() < until:
         tick()
     return event.is_set()
+
+
+async def wait_uncancelled(is_over: Callable[[], bool], wait: Callable[[], Awaitable[object]]) -> None:
+    """The locks must outlast the work, so a cancellation is raised only afterwards."""
+    cancellation = None
+    while not is_over():
+        try:
+            await wait()
+        except asyncio.CancelledError as error:
+            cancellation = error
+    if cancellation is not None:
+        raise cancellation
 
 
 def is_held_by_caller(mutex: Any) -> bool:

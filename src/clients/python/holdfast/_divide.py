@@ -16,7 +16,7 @@ from typing import Any, AsyncIterator, Awaitable, Callable, Coroutine, Iterable,
 from ._arguments import check_finished
 from ._assignment import assign, key_lock_of, place_keys, workers_lock_of
 from ._clock import monotonic
-from ._concurrency import SLICE_SECONDS, Job, run_in_thread
+from ._concurrency import SLICE_SECONDS, Job, run_in_thread, wait_uncancelled
 from ._elections import elect_async
 from ._errors import HoldfastError, Json
 from ._events import logger, warn_visibly
@@ -86,7 +86,7 @@ class Division:
             # A shutdown stops the running callbacks itself, after their run-once jobs.
             self._stop(self._pausing if self._calls.is_draining() else self._running)
             tasks += self._running.values()
-            await _wait_uncancelled(lambda: all(each.done() for each in tasks), lambda: asyncio.wait(tasks))
+            await wait_uncancelled(lambda: all(each.done() for each in tasks), lambda: asyncio.wait(tasks))
 
     async def _join(self) -> None:
         """Leaves as soon as it is stopped, so that the successors queue while the callbacks finish."""
@@ -214,21 +214,9 @@ def on_thread(work: Callable[[str, Hold], object]) -> KeyWork:
         finally:
             if not job.done.is_set():
                 stop_term(hold)
-                await _wait_uncancelled(job.done.is_set, job.done.wait_async)
+                await wait_uncancelled(job.done.is_set, job.done.wait_async)
 
     return run
-
-
-async def _wait_uncancelled(is_over: Callable[[], bool], wait: Callable[[], Awaitable[object]]) -> None:
-    """The locks must outlast the work, so a cancellation is raised only afterwards."""
-    cancellation = None
-    while not is_over():
-        try:
-            await wait()
-        except asyncio.CancelledError as error:
-            cancellation = error
-    if cancellation is not None:
-        raise cancellation
 
 
 async def _read_keys(source: AsyncKeys) -> frozenset[str]:

@@ -7,6 +7,7 @@ import contextvars
 import time
 from typing import Any, Awaitable, Callable, TypeVar
 
+from ._concurrency import wait_uncancelled
 from ._errors import HoldfastError, LockLost
 from ._events import logger
 from ._hold import Hold
@@ -60,25 +61,13 @@ async def _lead_until_lost(term: Hold, lead: Callable[[Hold], Awaitable[T]]) -> 
     finally:
         lost.cancel()
         term._cancelled_leader = leading if term.lost.is_set() else None
-        await _cancel_and_wait(leading)
+        leading.cancel()  # Only once: AnyIO repeats its cancellations, and `cancel` ignores its shields.
+        await wait_uncancelled(leading.done, lambda: asyncio.wait([leading]))
     if leading.cancelled():
         term.check()
         if term._is_asked_to_stop:
             raise closed_error()
     return leading.result()
-
-
-async def _cancel_and_wait(task: asyncio.Future[T]) -> None:
-    """Waits even if it is cancelled itself, so that the lock outlasts the leader's cleanup."""
-    cancellation = None
-    task.cancel()  # Only once: AnyIO repeats its cancellations, and `cancel` ignores its shields.
-    while not task.done():
-        try:
-            await asyncio.wait([task])
-        except asyncio.CancelledError as error:
-            cancellation = error
-    if cancellation is not None:
-        raise cancellation
 
 
 def _should_campaign_again(lock: Lock, term: Hold | None, error: Exception) -> bool:
