@@ -44,6 +44,7 @@ import {
   createSemaphore,
   supersededRejection,
 } from "./resources.ts";
+import { couldExceedSlots } from "./semaphores/overrides.ts";
 import { freeSlots } from "./semaphores/slots.ts";
 import { findSession } from "./sessions.ts";
 
@@ -298,11 +299,8 @@ function resolveRequest(state: MachineState, request: ResourceRequest): ClaimedR
   const capacity = known?.capacity ?? request.capacity;
   if (capacity === undefined) return { kind: "semaphore-unknown", name };
   const { capacity: assumed = capacity } = request;
-  // A caller may use its slots as indexes, and expects them below the capacity that it assumes.
   const isOverridden =
-    known?.isSet === true &&
-    !oldRulesOf(state).setCapacityMustMatch &&
-    (request.isNumbered !== true || assumed > capacity);
+    known?.isSet === true && !oldRulesOf(state).setCapacityMustMatch && !couldExceedSlots(request, capacity);
   if (assumed !== capacity && !isOverridden) return { kind: "capacity-conflict", name, capacity };
   if (permits > capacity) return { kind: "exceeds-capacity", permits, capacity };
   const resource = known ?? createSemaphore(state, name, capacity);

@@ -64,7 +64,7 @@ const replacedIn = {
   undeclaredRunsCount: 15,
   /** A scheduled run supersedes no earlier one, and a skipped run can change the schedule. */
   staleRunsKeepWaiting: 15,
-  /** A claim's capacity must match even one that an operator has set. */
+  /** A claim's capacity must match even one that an operator has set, but only on arrival. */
   setCapacityMustMatch: 15,
 } as const;
 

@@ -36,6 +36,8 @@ interface ModelPart {
   kept: number;
   /** Slot numbers of the permits. Undefined if slots were not requested. */
   slots: readonly number[] | undefined;
+  /** The capacity that a claim for slots has named. */
+  readonly slotsBelow: number | undefined;
 }
 
 interface ModelClaim {
@@ -814,6 +816,7 @@ export class Model {
     this.semaphores.set(name, { capacity, isSet: true });
     for (const c of this.queue(name))
       if ((partOf(c, name)?.requested ?? 0) > capacity) this.#end(c, "exceeds-capacity", this.now);
+      else if ((partOf(c, name)?.slotsBelow ?? capacity) < capacity) this.#end(c, "cancelled", this.now);
     return "semaphore";
   }
 
@@ -861,12 +864,13 @@ function covers({ parts }: ModelClaim, wanted: readonly ModelPart[]): boolean {
 }
 
 function partsOf({ resources }: ModelAcquire): readonly ModelPart[] {
-  return resources.map(({ name, mode, permits, isNumbered }) => ({
+  return resources.map(({ name, mode, permits, isNumbered, capacity }) => ({
     name,
     mode,
     requested: permits,
     kept: permits,
     slots: isNumbered ? [] : undefined,
+    slotsBelow: isNumbered ? capacity : undefined,
   }));
 }
 

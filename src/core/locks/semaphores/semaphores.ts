@@ -6,9 +6,11 @@ import { present } from "../../../base/assert.ts";
 import type { DeleteSemaphoreCommand, SetSemaphoreCommand } from "../commands.ts";
 import { endClaim } from "../endings.ts";
 import { countSemaphore } from "../limits/memory-usage.ts";
+import { oldRulesOf } from "../old-rules.ts";
 import type { Outcome } from "../outcomes.ts";
 import type { MachineState, Touched } from "../records.ts";
 import { claimedPartOf, createSemaphore, resourceRejectionOf } from "../resources.ts";
+import { couldExceedSlots } from "./overrides.ts";
 
 /**
  * Sets the semaphore's capacity and makes the semaphore persistent. Added permits are granted to the head of
@@ -30,9 +32,13 @@ export function setSemaphore(state: MachineState, command: SetSemaphoreCommand, 
   semaphore.capacity = capacity;
   for (const claim of semaphore.queue) {
     const claimed = present(claimedPartOf(claim, semaphore), "waiter's part of the semaphore");
-    if (claimed.mode !== "permits" || claimed.permits <= capacity) continue;
-    const rejection = resourceRejectionOf(claimed, claim);
-    endClaim(state, claim, { reason: "exceeds-capacity", at: state.now, rejection: rejection }, touched);
+    const request = present(claim.requested[claim.resources.indexOf(claimed)], "waiter's request");
+    if (claimed.mode === "permits" && claimed.permits > capacity) {
+      const rejection = resourceRejectionOf(claimed, claim);
+      endClaim(state, claim, { reason: "exceeds-capacity", at: state.now, rejection }, touched);
+    } else if (!oldRulesOf(state).setCapacityMustMatch && couldExceedSlots(request, capacity))
+      // A client sends a canceled claim again, and then gets `capacity-conflict`.
+      endClaim(state, claim, { reason: "cancelled", at: state.now }, touched);
   }
   touched.add(semaphore);
   state.mayUnblock.add(semaphore);

@@ -63,6 +63,21 @@ describe("a semaphore", () => {
     expect(b.acquire("s", "d", slots(4))).toMatchObject({ claim: { state: "held" } });
   });
 
+  it("cancels a waiting claim for slots if a raised capacity could give it one beyond its own", () => {
+    const b = machine();
+    b.raiseVersion();
+    const resources = [{ kind: "semaphore", name: "p", permits: 1, capacity: 1, isNumbered: true }] as const;
+    b.acquire("s", "first", { resources });
+    b.acquire("t", "second", { resources, waitMs: 60_000 });
+    b.acquire("u", "plain", { ...pool, capacity: 1 });
+
+    b.semaphore("p", 3);
+
+    expect(b.state.claims.get("second")).toMatchObject({ state: "ended", end: { reason: "cancelled" } });
+    expect(b.state.claims.get("plain")).toMatchObject({ state: "held" });
+    expect(b.acquire("t", "again", { resources })).toMatchObject({ kind: "capacity-conflict" });
+  });
+
   it("otherwise accepts an acquire's capacity only if it matches the existing capacity", () => {
     const b = machine();
     b.raiseVersion();
