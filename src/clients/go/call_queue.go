@@ -5,7 +5,6 @@ package holdfast
 
 import (
 	"container/list"
-	"math"
 	"time"
 )
 
@@ -17,6 +16,8 @@ const (
 	giveUpValidity = time.Second
 	// oldestEvery gives one in this many places to the oldest call while the newest go first, so that it cannot starve.
 	oldestEvery = 8
+	// flightPerWaitMin is how many times its wait for a place a call must have been in flight for its giving up to be a sign of overload.
+	flightPerWaitMin = 4
 	// responsesAveraged is the inverse of one response time's weight in the moving average.
 	responsesAveraged = 8
 )
@@ -28,7 +29,8 @@ type queuedCall struct {
 	element  *list.Element // Nil unless it waits.
 	placed   chan struct{} // Closed once it has a place.
 
-	responsesBefore int // The queue's count when it got its place.
+	queuedAt, placedAt time.Time
+	responsesBefore    int // The queue's count when it got its place.
 }
 
 type callQueue struct {
@@ -42,23 +44,23 @@ type callQueue struct {
 	responses int
 }
 
-func (q *callQueue) add(c *queuedCall) { c.element = q.waiting.PushBack(c) }
+func (q *callQueue) add(c *queuedCall, now time.Time) {
+	c.element, c.queuedAt = q.waiting.PushBack(c), now
+}
 
 // next gives a free place to the oldest call or, while callers give up, to the newest. It returns nil if there is no place or no call.
 func (q *callQueue) next(now time.Time) *queuedCall {
 	if float64(q.taken+1) > placesInitial+q.added || q.waiting.Len() == 0 {
 		return nil
 	}
-	chosen, responses := q.waiting.Front(), q.responses
+	chosen := q.waiting.Front()
 	if now.Sub(q.gaveUpAt) < giveUpValidity {
 		if q.turns++; q.turns%oldestEvery != 0 {
 			chosen = q.waiting.Back()
-		} else {
-			responses = math.MaxInt // Its wait has made it likely to give up, which then says nothing about the cluster.
 		}
 	}
 	c := q.waiting.Remove(chosen).(*queuedCall)
-	c.element, c.responsesBefore = nil, responses
+	c.element, c.placedAt, c.responsesBefore = nil, now, q.responses
 	q.taken++
 	if c.isLate = q.waiting.Len() > 0 && !c.deadline.IsZero() && c.deadline.Sub(now) < q.response; c.isLate {
 		q.gaveUpAt = now
@@ -71,7 +73,11 @@ func (q *callQueue) recordGiveUp(c *queuedCall, now time.Time) {
 	if q.gaveUpAt = now; c.element != nil {
 		q.waiting.Remove(c.element)
 		c.element = nil
-	} else if q.responses > c.responsesBefore { // Otherwise the cluster is silent, not slow.
+		return
+	}
+	hasWaited := c.placedAt.Sub(c.queuedAt)*flightPerWaitMin > now.Sub(c.placedAt) // Fewer places would only lengthen the waits.
+	// Without a response since it was sent, the cluster is silent, not slow.
+	if !hasWaited && q.responses > c.responsesBefore {
 		q.recordOverload()
 	}
 }

@@ -19,7 +19,6 @@ type places struct {
 type place struct {
 	all     *places
 	call    *queuedCall
-	takenAt time.Time
 	stalled time.Duration // The part of the wait in which no request completed. It counts toward the request's timeout.
 }
 
@@ -27,11 +26,11 @@ var errQueued = errors.New("earlier acquires of this client got no response in t
 
 // takePlace returns an error if ctx ends first or leaves too little time, or if no request has completed for the client's timeout.
 func (n *nodes) takePlace(ctx context.Context, isTryLock bool) (*place, error) {
-	all, c, queuedAt := &n.places, &queuedCall{placed: make(chan struct{})}, time.Now()
+	all, c := &n.places, &queuedCall{placed: make(chan struct{})}
 	if !isTryLock {
 		c.deadline, _ = ctx.Deadline()
 	}
-	all.change(func(q *callQueue) { q.add(c) })
+	all.change(func(q *callQueue) { q.add(c, time.Now()) })
 	p := &place{all: all, call: c}
 	select {
 	case <-c.placed:
@@ -47,9 +46,8 @@ func (n *nodes) takePlace(ctx context.Context, isTryLock bool) (*place, error) {
 		}
 		return nil, fmt.Errorf("%w: %w (%w)", ErrUnavailable, errQueued, context.Cause(ctx))
 	}
-	p.takenAt = time.Now()
 	n.mutex.Lock()
-	p.stalled = min(time.Since(queuedAt), time.Since(n.servedAt))
+	p.stalled = min(time.Since(c.queuedAt), time.Since(n.servedAt))
 	n.mutex.Unlock()
 	if p.stalled < n.timeout && !c.isLate {
 		return p, nil
@@ -96,7 +94,7 @@ func (p *place) end(ctx context.Context, last response) {
 func (p *place) free(isServed bool) {
 	p.all.change(func(q *callQueue) {
 		if q.free(); isServed {
-			q.recordResponse(time.Since(p.takenAt))
+			q.recordResponse(time.Since(p.call.placedAt))
 		}
 	})
 }

@@ -449,7 +449,7 @@ func runQueue(given struct{ Steps []queueStep }) object {
 				if calls[step.ID], ids[c] = c, step.ID; step.DeadlineMs > 0 {
 					c.deadline = time.UnixMilli(step.DeadlineMs)
 				}
-				q.add(c)
+				q.add(c, now)
 			case "next":
 				if c := q.next(now); c == nil {
 					chosen = append(chosen, nil)
@@ -459,7 +459,7 @@ func runQueue(given struct{ Steps []queueStep }) object {
 					chosen = append(chosen, ids[c])
 				}
 			case "fill":
-				q.add(&queuedCall{})
+				q.add(&queuedCall{}, now)
 				q.next(now)
 			case "free":
 				q.free()

@@ -193,15 +193,22 @@ const rules: Readonly<Record<string, (given: never) => object>> = {
     const calls = new Map<string, QueuedCall & { id: string }>();
     const chosen: (string | null)[] = [];
     for (const { id, atMs, deadlineMs = Infinity, times = 1, ...step } of steps) {
-      const call = calls.get(id) ?? { id, deadlineMs, isLate: false, responsesBefore: 0 };
+      const call = calls.get(id) ?? {
+        id,
+        deadlineMs,
+        isLate: false,
+        queuedAtMs: 0,
+        placedAtMs: 0,
+        responsesBefore: 0,
+      };
       calls.set(id, call);
       const actions = {
-        add: () => queue.add(call),
+        add: () => queue.add(call, atMs),
         next() {
           const next = queue.next(atMs);
           chosen.push(next === undefined ? null : `${next.id}${next.isLate ? " is late" : ""}`);
         },
-        fill: () => queue.maybeTake(call),
+        fill: () => queue.maybeTake(call, atMs),
         overload: () => queue.recordOverload(),
         free: () => queue.free(),
         response: () => queue.recordResponse(step.tookMs),

@@ -13,6 +13,8 @@ _PLACES_MIN, PLACES_INITIAL, _PLACES_MAX = 16, 128, 512
 _RESPONSES_PER_PLACE = 8  # This many responses add a place, whereas one sign of overload removes one.
 _GIVE_UP_VALID_SECONDS = 1.0  # How long a caller that gave up suggests that others will too.
 _OLDEST_EVERY = 8  # While the newest calls go first, the oldest gets this share, so that it cannot starve.
+# A caller that gives up is a sign of overload only if its time in flight was this many times its wait for a place.
+_FLIGHT_PER_WAIT_MIN = 4
 _RESPONSE_WEIGHT = 1 / 8  # The weight of one response time in the moving average.
 
 
@@ -23,7 +25,8 @@ class QueuedCall:
         self.deadline = deadline  # Infinite if it is unknown, and for a try-lock.
         # Set with its place if it would miss its deadline. It must then free the place, and fail unsent.
         self.is_late = False
-        self.responses_before = 0.0  # The queue's count when it got its place.
+        self.queued_at = self.placed_at = math.inf
+        self.responses_before = 0  # The queue's count when it got its place.
 
 
 C = TypeVar("C", bound=QueuedCall)
@@ -39,7 +42,8 @@ class CallQueue(Generic[C]):
         self._gave_up_at = -math.inf
         self._response = 0.0
 
-    def add(self, call: C) -> None:
+    def add(self, call: C, now: float) -> None:
+        call.queued_at = now
         self._waiting[call] = None
 
     def next(self, now: float) -> C | None:
@@ -48,10 +52,9 @@ class CallQueue(Generic[C]):
             return None
         is_giving_up = now - self._gave_up_at < _GIVE_UP_VALID_SECONDS
         self._turns += is_giving_up
-        is_oldests_turn = is_giving_up and self._turns % _OLDEST_EVERY == 0
-        call = next(reversed(self._waiting) if is_giving_up and not is_oldests_turn else iter(self._waiting))
-        # The oldest call's wait has made it likely to give up, which then says nothing about the cluster.
-        call.responses_before = math.inf if is_oldests_turn else self._responses
+        is_newests_turn = is_giving_up and self._turns % _OLDEST_EVERY != 0
+        call = next(reversed(self._waiting) if is_newests_turn else iter(self._waiting))
+        call.placed_at, call.responses_before = now, self._responses
         self.taken.add(call)
         self._waiting.pop(call, None)
         call.is_late = bool(self._waiting) and call.deadline - now < self._response
@@ -64,8 +67,10 @@ class CallQueue(Generic[C]):
         if call in self._waiting or call in self.taken:
             self._gave_up_at = now
             self._waiting.pop(call, None)
+        # Fewer places would only lengthen the waits.
+        has_waited = (call.placed_at - call.queued_at) * _FLIGHT_PER_WAIT_MIN > now - call.placed_at
         # Without a response since it was sent, the cluster is silent, not slow.
-        if call in self.taken and self._responses > call.responses_before:
+        if call in self.taken and not has_waited and self._responses > call.responses_before:
             self.record_overload()
 
     def record_overload(self) -> None:

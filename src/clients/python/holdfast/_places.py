@@ -19,8 +19,7 @@ class Places:
     def hand_out(self) -> None:
         """The caller holds the mutex."""
         while (place := self.queue.next(monotonic())) is not None:
-            place.taken_at = monotonic()
-            place.stalled = place.taken_at - max(place.queued_at, self.served_at)
+            place.stalled = place.placed_at - max(place.queued_at, self.served_at)
             if place.taken is not None:
                 place.taken.set()
 
@@ -30,7 +29,6 @@ class Place(QueuedCall):
 
     def __init__(self, places: Places, deadline: float, is_try_lock: bool) -> None:
         super().__init__(math.inf if is_try_lock else deadline)
-        self.queued_at = self.taken_at = math.inf
         self.stalled = 0.0  # The part of the last wait in which no acquire got a response.
         self.taken: AwaitableEvent | None = None  # Only a call that has to wait needs one.
         self._places, self._is_try_lock = places, is_try_lock
@@ -39,8 +37,8 @@ class Place(QueuedCall):
         """Returns None if a place was free, and otherwise an event to wait for."""
         places = self._places
         with places.mutex:
-            self.queued_at, self.taken = monotonic(), None
-            places.queue.add(self)
+            self.taken = None
+            places.queue.add(self, monotonic())
             places.hand_out()
             if self not in places.queue.taken:
                 self.taken = AwaitableEvent()
@@ -65,7 +63,7 @@ class Place(QueuedCall):
         with places.mutex:
             if is_served:
                 places.served_at = monotonic()
-                places.queue.record_response(places.served_at - self.taken_at)
+                places.queue.record_response(places.served_at - self.placed_at)
             places.queue.free(self)
             places.queue.record_give_up(self, monotonic())  # Only if it is still waiting.
             places.hand_out()

@@ -108,13 +108,13 @@ def run_queue(given):
         for _ in range(step.get("times", 1)):
             if action == "add":
                 calls[step["id"]] = QueuedCall(step.get("deadlineMs", math.inf) / 1000)
-                queue.add(calls[step["id"]])
+                queue.add(calls[step["id"]], now)
             elif action == "next":
                 call = queue.next(now)
                 name = next((name for name, each in calls.items() if each is call), None)
                 chosen.append(f"{name} is late" if call is not None and call.is_late else name)
             elif action == "fill":
-                queue.add(QueuedCall())
+                queue.add(QueuedCall(), now)
                 filled.append(queue.next(now))
             elif action == "free":
                 queue.free(filled.pop())

@@ -11,6 +11,8 @@ const responsesPerPlace = 8;
 const giveUpValidMs = 1_000;
 /** While the newest calls go first, one in this many places goes to the oldest, so that it cannot starve. */
 const oldestEvery = 8;
+/** A caller that gives up is a sign of overload only if its time in flight was this many times its wait for a place. */
+const flightPerWaitMin = 4;
 /** The weight of one response time in the moving average. */
 const responseWeight = 1 / 8;
 
@@ -20,6 +22,8 @@ export interface QueuedCall {
   readonly deadlineMs: number;
   /** Set with its place if it would miss its deadline. It must then free the place, and fail unsent. */
   isLate: boolean;
+  queuedAtMs: number;
+  placedAtMs: number;
   /** The queue's count when it got its place. */
   responsesBefore: number;
 }
@@ -35,18 +39,22 @@ export class CallQueue<Entry extends QueuedCall> {
   #responseMs = 0;
 
   /** Takes a place without `add` and `next`, if no call would have to wait for that. */
-  maybeTake(call: Entry): boolean {
+  maybeTake(call: Entry, nowMs: number): boolean {
     const isFree = this.#nodes.size === 0 && this.#taken + 1 <= this.#places;
-    if (isFree) this.#take(call);
-    return isFree;
+    if (!isFree) return false;
+    call.queuedAtMs = nowMs;
+    this.#take(call, nowMs);
+    return true;
   }
 
-  #take(call: Entry): void {
+  #take(call: Entry, nowMs: number): void {
     this.#taken++;
+    call.placedAtMs = nowMs;
     call.responsesBefore = this.#responses;
   }
 
-  add(call: Entry): void {
+  add(call: Entry, nowMs: number): void {
+    call.queuedAtMs = nowMs;
     this.#nodes.set(call, this.#waiting.add(call));
   }
 
@@ -55,12 +63,9 @@ export class CallQueue<Entry extends QueuedCall> {
     const { oldest, newest } = this.#waiting;
     if (oldest === undefined || newest === undefined || this.#taken + 1 > this.#places) return undefined;
     const isGivingUp = nowMs - this.#gaveUpAtMs < giveUpValidMs;
-    const isOldestsTurn = isGivingUp && ++this.#turns % oldestEvery === 0;
-    const call = isGivingUp && !isOldestsTurn ? newest : oldest;
+    const call = isGivingUp && ++this.#turns % oldestEvery !== 0 ? newest : oldest;
     this.#remove(call);
-    this.#take(call);
-    // Its wait has made it likely to give up, which then says nothing about the cluster.
-    if (isOldestsTurn) call.responsesBefore = Infinity;
+    this.#take(call, nowMs);
     call.isLate = this.#nodes.size > 0 && call.deadlineMs - nowMs < this.#responseMs;
     if (call.isLate) this.#gaveUpAtMs = nowMs;
     return call;
@@ -69,9 +74,11 @@ export class CallQueue<Entry extends QueuedCall> {
   /** Removes a call that is waiting. One that is in flight keeps its place until `free`. */
   recordGiveUp(call: Entry, nowMs: number): void {
     this.#gaveUpAtMs = nowMs;
+    if (this.#nodes.has(call)) return this.#remove(call);
+    // Fewer places would only lengthen the waits.
+    const hasWaited = (call.placedAtMs - call.queuedAtMs) * flightPerWaitMin > nowMs - call.placedAtMs;
     // Without a response since it was sent, the cluster is silent, not slow.
-    if (!this.#nodes.has(call) && this.#responses > call.responsesBefore) this.recordOverload();
-    this.#remove(call);
+    if (!hasWaited && this.#responses > call.responsesBefore) this.recordOverload();
   }
 
   recordOverload(): void {

@@ -33,13 +33,14 @@ export class Places {
 export class Place implements QueuedCall {
   readonly deadlineMs: number;
   isLate = false;
+  queuedAtMs = 0;
+  placedAtMs = 0;
   responsesBefore = 0;
   /** The part of the last wait in which no acquire got a response. It counts toward the request's timeout. */
   stalledMs = 0;
   readonly #shared: Shared;
   readonly #isTryLock: boolean;
-  /** Undefined while it has no place. */
-  #takenAtMs: number | undefined;
+  #isTaken = false;
   #onTaken: (() => void) | undefined;
 
   constructor(shared: Shared, deadlineMs: number, isTryLock: boolean) {
@@ -54,16 +55,17 @@ export class Place implements QueuedCall {
    */
   take(): Promise<void> | undefined {
     const { queue, clock } = this.#shared;
-    const queuedAtMs = clock.now();
+    const nowMs = clock.now();
     this.stalledMs = 0;
-    if (queue.maybeTake(this)) return void (this.#takenAtMs = queuedAtMs);
-    queue.add(this);
-    return new Promise<void>((resolve) => (this.#onTaken = resolve)).then(() => this.#check(queuedAtMs));
+    this.#isTaken = queue.maybeTake(this, nowMs);
+    if (this.#isTaken) return undefined;
+    queue.add(this, nowMs);
+    return new Promise<void>((resolve) => (this.#onTaken = resolve)).then(() => this.#check());
   }
 
-  #check(queuedAtMs: number): void {
+  #check(): void {
     const { clock, servedAtMs, timeoutMs } = this.#shared;
-    this.stalledMs = clock.now() - Math.max(queuedAtMs, servedAtMs);
+    this.stalledMs = clock.now() - Math.max(this.queuedAtMs, servedAtMs);
     if (this.stalledMs < timeoutMs && !this.isLate) return;
     this.free(false);
     throw new UnavailableError(
@@ -83,24 +85,24 @@ export class Place implements QueuedCall {
 
   /** Leaves the queue. A place that is taken stays so until `free`. */
   recordGiveUp(): void {
-    if (this.#onTaken === undefined && this.#takenAtMs === undefined) return;
+    if (this.#onTaken === undefined && !this.#isTaken) return;
     this.#onTaken = undefined;
     this.#shared.queue.recordGiveUp(this, this.#shared.clock.now());
   }
 
   /** Idempotent. */
   free(isServed: boolean): void {
-    if (this.#takenAtMs === undefined) return;
+    if (!this.#isTaken) return;
     const { queue, clock } = this.#shared;
     const nowMs = clock.now();
     if (isServed) {
       this.#shared.servedAtMs = nowMs;
-      queue.recordResponse(nowMs - this.#takenAtMs);
+      queue.recordResponse(nowMs - this.placedAtMs);
     }
-    this.#takenAtMs = undefined;
+    this.#isTaken = false;
     queue.free();
     for (let next = queue.next(nowMs); next !== undefined; next = queue.next(nowMs)) {
-      next.#takenAtMs = nowMs;
+      next.#isTaken = true;
       next.#onTaken?.();
       next.#onTaken = undefined;
     }

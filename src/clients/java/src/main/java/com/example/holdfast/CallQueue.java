@@ -18,6 +18,8 @@ final class CallQueue<E extends CallQueue.Entry> {
   private static final long GIVE_UP_VALID_MS = 1_000;
   /** While the newest calls go first, one in this many places goes to the oldest, so that it cannot starve. */
   private static final int OLDEST_EVERY = 8;
+  /** A caller that gives up is a sign of overload only if its time in flight was this many times its wait for a place. */
+  private static final int FLIGHT_PER_WAIT_MIN = 4;
   /** The weight of one response time in the moving average. */
   private static final double RESPONSE_WEIGHT = 1.0 / 8;
 
@@ -28,6 +30,8 @@ final class CallQueue<E extends CallQueue.Entry> {
     /** Set with its place if it would miss its deadline. It must then free the place, and fail unsent. */
     boolean isLate;
     long arrival;
+    long queuedAt;
+    long placedAt;
     /** The queue's count when it got its place. */
     long responsesBefore;
 
@@ -45,7 +49,8 @@ final class CallQueue<E extends CallQueue.Entry> {
   private long gaveUpAt = Long.MIN_VALUE / 2;
   private double responseMs;
 
-  void add(E call) {
+  void add(E call, long now) {
+    call.queuedAt = now;
     call.arrival = ++arrivals;
     waiting.put(call.arrival, call);
   }
@@ -56,11 +61,10 @@ final class CallQueue<E extends CallQueue.Entry> {
       return null;
     }
     boolean isGivingUp = now - gaveUpAt < GIVE_UP_VALID_MS;
-    boolean isOldestsTurn = isGivingUp && ++turns % OLDEST_EVERY == 0;
-    E call = (isGivingUp && !isOldestsTurn ? waiting.pollLastEntry() : waiting.pollFirstEntry()).getValue();
+    E call = (isGivingUp && ++turns % OLDEST_EVERY != 0 ? waiting.pollLastEntry() : waiting.pollFirstEntry()).getValue();
     taken++;
-    // The oldest call's wait has made it likely to give up, which then says nothing about the cluster.
-    call.responsesBefore = isOldestsTurn ? Long.MAX_VALUE : responses;
+    call.placedAt = now;
+    call.responsesBefore = responses;
     call.isLate = !waiting.isEmpty() && call.deadline != NO_DEADLINE && call.deadline - now < responseMs;
     if (call.isLate) {
       gaveUpAt = now;
@@ -71,8 +75,13 @@ final class CallQueue<E extends CallQueue.Entry> {
   /** Removes a call that is waiting. One that is in flight keeps its place until {@link #free}. */
   void recordGiveUp(E call, long now) {
     gaveUpAt = now;
+    if (waiting.remove(call.arrival) != null) {
+      return;
+    }
+    // Fewer places would only lengthen the waits.
+    boolean hasWaited = (call.placedAt - call.queuedAt) * FLIGHT_PER_WAIT_MIN > now - call.placedAt;
     // Without a response since it was sent, the cluster is silent, not slow.
-    if (waiting.remove(call.arrival) == null && responses > call.responsesBefore) {
+    if (!hasWaited && responses > call.responsesBefore) {
       recordOverload();
     }
   }

@@ -12,11 +12,9 @@ final class Places {
     /** The part of the wait in which no request completed. It counts toward the request's timeout. */
     long stalledMs;
 
-    private final long queuedAt = Clock.now();
     private final Consumer<Place> then;
     private Scope waiting;
     private boolean isTaken;
-    private long takenAt;
 
     private Place(long deadline, Consumer<Place> then) {
       super(deadline);
@@ -33,7 +31,7 @@ final class Places {
     }
 
     void recordResponse() {
-      queue.recordResponse(Clock.now() - takenAt);
+      queue.recordResponse(Clock.now() - placedAt);
     }
 
     void free() {
@@ -49,7 +47,7 @@ final class Places {
   /** Calls back with a place that must be freed, unless the scope closes first. */
   void take(long deadline, Scope scope, Consumer<Place> then) {
     Place place = new Place(deadline, then);
-    queue.add(place);
+    queue.add(place, Clock.now());
     place.waiting = scope.child(() -> {
       if (!place.isTaken) {
         place.recordGiveUp();
@@ -66,8 +64,7 @@ final class Places {
     isHandingOut = true;
     for (Place place = queue.next(Clock.now()); place != null; place = queue.next(Clock.now())) {
       place.isTaken = true;
-      place.takenAt = Clock.now();
-      place.stalledMs = place.takenAt - Math.max(place.queuedAt, cluster.dispatcher.servedAt);
+      place.stalledMs = place.placedAt - Math.max(place.queuedAt, cluster.dispatcher.servedAt);
       place.waiting.close();
       place.then.accept(place);
     }

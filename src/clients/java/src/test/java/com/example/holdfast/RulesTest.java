@@ -139,13 +139,13 @@ public final class RulesTest {
       CallQueue.Entry call = calls.computeIfAbsent(step.string("id"), id -> new CallQueue.Entry(deadline));
       ids.put(call, step.string("id"));
       Map<String, Runnable> actions = Map.of(
-          "add", () -> queue.add(call),
+          "add", () -> queue.add(call, now),
           "next", () -> {
             CallQueue.Entry next = queue.next(now);
             chosen.add(next != null && next.isLate ? ids.get(next) + " is late" : ids.get(next));
           },
           "fill", () -> {
-            queue.add(new CallQueue.Entry(deadline));
+            queue.add(new CallQueue.Entry(deadline), now);
             queue.next(now);
           },
           "free", queue::free,
