@@ -76,7 +76,8 @@ export class Scene {
   readonly #command: DriverCommand;
   readonly #ended = new AbortController();
   readonly #cleanups: (() => unknown)[] = [];
-  #awaited = "a response from the driver, or the rival's grant";
+  #awaited: string | undefined;
+  #hangTimer: NodeJS.Timeout | undefined;
 
   constructor(cluster: Cluster, command: DriverCommand) {
     this.cluster = cluster;
@@ -90,6 +91,8 @@ export class Scene {
 
   /** Starts a driver behind its own proxy. */
   async client(options: ClientOptions = {}): Promise<{ client: Driver; proxy: ClientProxy }> {
+    // A process can take seconds to start, so each gets the whole time limit. A loop in `until` must still end.
+    if (this.#awaited === undefined) this.#hangTimer?.refresh();
     const { ttlMs = longTtlMs, as, setsClock, nodeUrls = this.cluster.urls, environment } = options;
     const { timeoutMs, tokenFile, handlesSigterm, hostNames, spell = (url) => url, laterUrls = [] } = options;
     const proxy = await ClientProxy.start([...this.cluster.urls, ...laterUrls], hostNames !== undefined);
@@ -150,15 +153,19 @@ export class Scene {
 
   /** Runs the scenario, and then stops everything that it started. */
   async play({ prepare, run, timeoutMs = hangTimeoutMs }: Scenario): Promise<void> {
-    let timer: NodeJS.Timeout | undefined;
+    const awaited = (): string => this.#awaited ?? "a response from the driver, or the rival's grant";
     try {
       await prepare?.(this);
       const hang = new Promise<never>((_, reject) => {
-        timer = setTimeout(() => reject(new Error(`timed out waiting for ${this.#awaited}`)), timeoutMs);
+        this.#hangTimer = setTimeout(
+          () => reject(new Error(`timed out waiting for ${awaited()}`)),
+          timeoutMs,
+        );
       });
       await Promise.race([run(this), hang]);
     } finally {
-      clearTimeout(timer);
+      clearTimeout(this.#hangTimer);
+      this.#hangTimer = undefined;
       this.#ended.abort();
       for (const cleanup of this.#cleanups) await cleanup();
     }
