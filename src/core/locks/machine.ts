@@ -106,8 +106,8 @@ function applyCommand(state: MachineState, command: Command | undefined): Outcom
     state.termStart = state.now;
     return { kind: "done" };
   }
-  state.wallMs = command.wallMs;
   if (command.kind === "found") return bootstrap(state, command);
+  state.wallMs = command.wallMs;
   if (state.settings === undefined) return { kind: "not-founded" };
   // This precedes the sweep, which may grant claims.
   if (command.kind === "raise-fence") state.fence = Math.max(state.fence, command.fence);
@@ -200,8 +200,19 @@ export function hasBootstrapped(
   return settings !== undefined && clusterId === expectedClusterId;
 }
 
-function bootstrap(state: MachineState, command: BootstrapCommand): Outcome {
+/**
+ * How far a restore advances the fencing token counter if the clock cannot vouch for the tokens that the old cluster
+ * issued after the backup. This allows for a million tokens per second for an hour.
+ */
+export const fenceLeap = 2 ** 32;
+
+function bootstrap(state: MachineState, command: Extract<Command, BootstrapCommand>): Outcome {
+  const isClockBehind = command.wallMs < state.wallMs || command.firstFence <= state.fence;
+  state.wallMs = command.wallMs;
   if (hasBootstrapped(state, command.clusterId)) return { kind: "done" };
+  // An unconditional leap would overtake the clock, and two restores of one backup would then issue the same tokens.
+  const isRestored = state.settings !== undefined;
+  if (isRestored && isClockBehind && !oldRulesOf(state).restoreAlwaysLeaps) state.fence += fenceLeap;
   state.settings ??= command.settings;
   state.clusterId = command.clusterId;
   state.fence = Math.max(state.fence, command.firstFence);

@@ -50,6 +50,8 @@ const replacedIn = {
   // While these apply, a member may run 0.8.0. The leader must then propose no command or field that it lacks.
   lacksStepLeases: 15,
   lacksRaiseFence: 15,
+  /** A restore advances the fencing token counter before the bootstrap, whatever the clock says. */
+  restoreAlwaysLeaps: 15,
   /** A retried open must match the first try's TTL, even if neither specified one. */
   retriedOpenComparesDefaultTtl: 15,
   /** `forget-claims` takes only claims with numbered IDs. */

@@ -1,21 +1,13 @@
 /**
  * Prepares a backup's state for a new cluster. In the resulting state, no session from the old cluster holds
- * or waits for anything. Every new fencing token exceeds all of the old cluster's tokens, even those issued
- * after the backup. Cluster time resumes from the backup's value. All members that restore the same backup
- * reach the same state.
+ * or waits for anything. Cluster time resumes from the backup's value. All members that restore the same backup
+ * reach the same state. The `found` command then raises the fencing token counter above all of the old cluster's tokens.
  */
 import { assert } from "../../../base/assert.ts";
 import { compareStrings } from "../../../base/order.ts";
-import { apply } from "../machine.ts";
+import { apply, fenceLeap } from "../machine.ts";
+import { oldRulesOf } from "../old-rules.ts";
 import type { MachineState } from "../records.ts";
-
-/**
- * How far a restore advances the fencing token counter, to skip any tokens that the old cluster issued after
- * the backup. This allows for a million tokens per second for an hour. The new cluster's first leader raises
- * the counter further, to 2^20 times the Unix time in seconds at bootstrap, so that two restores of one
- * backup never issue the same tokens.
- */
-export const fenceLeap = 2 ** 32;
 
 /**
  * Prepares `state` in place. It must come from a bootstrapped cluster. Each session is killed by its own
@@ -31,6 +23,8 @@ export function prepareRestore(state: MachineState): void {
     const command = { kind: "kill-session", sessionRef, note: "restored from a backup", wallMs } as const;
     apply(state, { index: revision + 1, time, command });
   }
-  state.fence += fenceLeap;
-  assert(Number.isSafeInteger(state.fence), "the fencing token counter is exhausted", { fence: state.fence });
+  if (oldRulesOf(state).restoreAlwaysLeaps) state.fence += fenceLeap;
+  assert(Number.isSafeInteger(state.fence + fenceLeap), "the fencing token counter is exhausted", {
+    fence: state.fence,
+  });
 }

@@ -1,10 +1,10 @@
 /** The initial state of a cluster that is restored from a backup. */
-import { expect, it } from "vitest";
+import { describe, expect, it } from "vitest";
 import { checkLockState } from "../../../../src/core/locks/invariants.ts";
-import { apply, hasBootstrapped } from "../../../../src/core/locks/machine.ts";
+import { apply, fenceLeap, hasBootstrapped, newestVersion } from "../../../../src/core/locks/machine.ts";
 import { defaultSettings } from "../../../../src/core/locks/settings.ts";
 import { stateHash } from "../../../../src/core/locks/snapshot/hash.ts";
-import { fenceLeap, prepareRestore } from "../../../../src/core/locks/snapshot/restored.ts";
+import { prepareRestore } from "../../../../src/core/locks/snapshot/restored.ts";
 import { firstSettings, TestMachine } from "../test-machine.ts";
 
 /** Creates a state with a holder, a waiter behind it, held permits and a closed session. */
@@ -45,7 +45,7 @@ it("after a restore, a previously held lock is granted only once the old lease h
 
   expect(early).toMatchObject({ kind: "claim", claim: { state: "ended" } });
   expect(machine.state.claims.get("c-2")?.state).toBe("held");
-  expect(machine.state.claims.get("c-2")?.grant?.fence).toBeGreaterThan(before + fenceLeap);
+  expect(machine.state.claims.get("c-2")?.grant?.fence).toBeGreaterThan(before);
 });
 
 it("all members that restore one backup reach the same state", () => {
@@ -57,26 +57,42 @@ it("all members that restore one backup reach the same state", () => {
   expect(one.revision).toBe(backedUp().state.revision + 2);
 });
 
-it("two restores of one backup never issue the same fencing token (Guarantees §6)", () => {
-  const restoredAt = (seconds: number): TestMachine["state"] => {
+describe("the first fencing token after a restore (Guarantees §6)", () => {
+  const electedAt = 1_800_000_000;
+
+  /** The backup's last leader had raised the counter to its clock. */
+  function fenceAfterRestoreAt(seconds: number, version = newestVersion): number {
     const { state } = backedUp();
+    Object.assign(state, { version, fence: electedAt * 2 ** 20 + 7, wallMs: (electedAt + 60) * 1_000 });
     prepareRestore(state);
-    expect(hasBootstrapped(state, `of ${seconds}`)).toBe(false);
-    const { revision, now: time, wallMs } = state;
-    const firstFence = seconds * 2 ** 20;
+    expect(hasBootstrapped(state, "new")).toBe(false);
     const settings = { ...defaultSettings, lockDelayMs: 1 };
-    const command = { kind: "found", clusterId: `of ${seconds}`, firstFence, settings, wallMs } as const;
-    apply(state, { index: revision + 1, time, command });
-    expect(hasBootstrapped(state, `of ${seconds}`)).toBe(true);
-    return state;
-  };
+    const firstFence = seconds * 2 ** 20;
+    const command = {
+      kind: "found",
+      clusterId: "new",
+      firstFence,
+      settings,
+      wallMs: seconds * 1_000,
+    } as const;
+    apply(state, { index: state.revision + 1, time: state.now, command });
+    expect([hasBootstrapped(state, "new"), state.settings]).toEqual([true, firstSettings]);
+    return state.fence;
+  }
 
-  const [early, first, second] = [restoredAt(1), restoredAt(1_800_000_000), restoredAt(1_800_000_001)];
+  it("follows the clock, so two restores of one backup differ even soon after an election", () => {
+    const times = [electedAt + 600, electedAt + 601];
 
-  expect(early.fence).toBe(backedUp().state.fence + fenceLeap);
-  expect(first.fence).toBe(1_800_000_000 * 2 ** 20);
-  expect(second.fence).toBe(first.fence + 2 ** 20);
-  expect(second.settings).toEqual(firstSettings);
+    expect(times.map((seconds) => fenceAfterRestoreAt(seconds))).toEqual(times.map((each) => each * 2 ** 20));
+  });
+
+  it.each([
+    ["the clock is behind the counter", 1, newestVersion],
+    ["the clock is behind the backup", electedAt + 30, newestVersion],
+    ["0.8.0 could restore the backup too", electedAt + 600, 14],
+  ])("leaps if %s", (_, seconds, version) => {
+    expect(fenceAfterRestoreAt(seconds, version)).toBe(electedAt * 2 ** 20 + 7 + fenceLeap);
+  });
 });
 
 it("a restore rejects the state of a cluster that was never bootstrapped", () => {
