@@ -11,7 +11,9 @@ export const appendBytesMin = 128 * 1024;
 
 export class AppendWindow {
   readonly #periodTicks: number;
-  readonly #unapplied = new LinkedList<{ readonly bytes: number; readonly tick: number }>();
+  readonly #unapplied = new LinkedList<{ readonly bytes: number; readonly isRenewal: boolean }>();
+  /** When each of them was appended, except renewals. On a slow disk, those would keep the window closed for good. */
+  readonly #appendedTicks = new LinkedList<number>();
   #unappliedBytes = 0;
   /** About what was applied in the last period. */
   #recentBytes = 0;
@@ -31,7 +33,7 @@ export class AppendWindow {
   }
 
   get #ageTicks(): number {
-    return this.#ticks - (this.#unapplied.oldest?.tick ?? this.#ticks);
+    return this.#ticks - (this.#appendedTicks.oldest ?? this.#ticks);
   }
 
   /**
@@ -52,15 +54,17 @@ export class AppendWindow {
     this.#heldSinceTick = isHeld ? (this.#heldSinceTick ?? this.#ticks) : undefined;
   }
 
-  recordAppended(bytes: number): void {
-    this.#unapplied.add({ bytes, tick: this.#ticks });
+  recordAppended(bytes: number, isRenewal: boolean): void {
+    this.#unapplied.add({ bytes, isRenewal });
+    if (!isRenewal) this.#appendedTicks.add(this.#ticks);
     this.#unappliedBytes += bytes;
   }
 
   /** Entries are applied in the order in which they were appended. */
   recordApplied(): void {
-    const bytes = this.#unapplied.oldest?.bytes ?? 0;
+    const { bytes = 0, isRenewal } = this.#unapplied.oldest ?? {};
     this.#unapplied.removeOldest();
+    if (isRenewal === false) this.#appendedTicks.removeOldest();
     this.#unappliedBytes -= bytes;
     this.#recentBytes += bytes;
   }

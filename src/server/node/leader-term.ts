@@ -431,18 +431,25 @@ export class LeaderTerm {
   #maybeRaiseFence(): void {
     if (this.#fenceFloor === "proposed" || !this.#isBootstrapped || oldRulesOf(this.#state).lacksRaiseFence)
       return;
-    const { self } = this.#options.raft;
-    const wallMs = agreedWallMs(this.#raft.status().configuration.configuration, (voter) =>
-      voter === self ? this.#host.wallMs() : this.#host.wallMsOf(voter),
-    );
+    const wallMs = this.#agreedWallMs();
     const next = wallMs === undefined ? "deferred" : "proposed";
     if (next === this.#fenceFloor) return;
+    const wasDeferred = this.#fenceFloor === "deferred";
     if (next === "deferred") this.#host.trace({ kind: "fence-floor-deferred" });
-    else if (this.#fenceFloor === "deferred") this.#host.trace({ kind: "fence-floor-raised" });
+    else if (wasDeferred) this.#host.trace({ kind: "fence-floor-raised" });
     this.#fenceFloor = next;
     if (wallMs === undefined) return;
-    this.#queue.addFirst({ kind: "raise-fence", fence: fenceFloorAt(wallMs) }, () => undefined);
+    const proposal = { kind: "raise-fence", fence: fenceFloorAt(wallMs) } as const;
+    if (wasDeferred) this.#queue.add(proposal, () => undefined);
+    else this.#queue.addFirst(proposal, () => undefined);
     this.#deps.requestTurn();
+  }
+
+  #agreedWallMs(): number | undefined {
+    const { self } = this.#options.raft;
+    return agreedWallMs(this.#raft.status().configuration.configuration, (voter) =>
+      voter === self ? this.#host.wallMs() : this.#host.wallMsOf(voter),
+    );
   }
 
   /**
@@ -485,7 +492,7 @@ export class LeaderTerm {
     const hasTermStarted = this.#state.revision >= this.#raft.termStartIndex;
     if (this.#isBootstrapped || this.#isBootstrapProposed || !hasTermStarted) return;
     this.#isBootstrapProposed = true;
-    const firstFence = fenceFloorAt(this.#host.wallMs());
+    const firstFence = fenceFloorAt(this.#agreedWallMs() ?? this.#host.wallMs());
     this.#queue.addFirst({ kind: "found", clusterId, firstFence, settings }, () => undefined);
   }
 
@@ -518,7 +525,7 @@ export class LeaderTerm {
       }
       batch.push({ bytes, command, waiter });
       size += bytes.length;
-      this.#window.recordAppended(bytes.length);
+      this.#window.recordAppended(bytes.length, proposal.kind === "keep-alive");
     }
     // Requeue the remaining proposals. They are picked up in the next turn, after this batch has been
     // written.

@@ -32,6 +32,8 @@ export interface QueuedProposal {
   readonly waiter: ProposalCallback;
   /** True for a client's proposal of the ordinary class. */
   readonly isSheddable?: boolean;
+  /** True if it precedes even renewals. */
+  readonly isFirst?: boolean;
 }
 
 /** The result of one session's renewal. */
@@ -80,8 +82,9 @@ export class ProposalQueue {
     this.add(proposal, waiter, true);
   }
 
+  /** For the start of a term, when no lease is about to end. It precedes renewals, because they too can grant claims. */
   addFirst(proposal: Proposal, waiter: ProposalCallback): void {
-    this.#proposals.unshift({ proposal, waiter });
+    this.#proposals.unshift({ proposal, waiter, isFirst: true });
   }
 
   /**
@@ -119,13 +122,13 @@ export class ProposalQueue {
   takeBatch(max: number, isHeld = false): readonly QueuedProposal[] {
     if (this.#deferred === this.#proposals.length && this.#keepAlives.length === 0) return [];
     this.#deferred = 0;
-    const isRenewing = (!isHeld && this.#proposals.length > 0) || this.#isKeepAliveDue();
-    const renewals: QueuedProposal[] = [];
-    while (isRenewing && this.#keepAlives.length > 0 && renewals.length < max) {
-      renewals.push(batchRenewals(this.#keepAlives.splice(0, keepAliveItemsMax)));
+    const first = !isHeld && this.#proposals[0]?.isFirst === true ? this.#proposals.splice(0, 1) : [];
+    const isRenewing = (!isHeld && first.length + this.#proposals.length > 0) || this.#isKeepAliveDue();
+    while (isRenewing && this.#keepAlives.length > 0 && first.length < max) {
+      first.push(batchRenewals(this.#keepAlives.splice(0, keepAliveItemsMax)));
       this.#ticksSinceRenewal = 0;
     }
-    return isHeld ? renewals : [...renewals, ...this.#proposals.splice(0, max - renewals.length)];
+    return isHeld ? first : [...first, ...this.#proposals.splice(0, max - first.length)];
   }
 
   /** Fails the sheddable proposals. The others keep their order. */

@@ -226,10 +226,8 @@ function replacedLength({ resources }: ReadableState, { name, effect }: KeyChang
 function addsRecords(state: ReadableState, proposal: Proposal): boolean {
   if (proposal.kind === "open-session") return !state.sessions.has(proposal.sessionId);
   if (proposal.kind === "acquire") return state.claims.get(proposal.claimId) === undefined;
-  if (proposal.kind === "set-semaphore") {
-    const known = state.resources.get(proposal.name);
-    return known === undefined || (known.kind === "semaphore" && !known.isSet);
-  }
+  // An operator must be able to end the waiters of a semaphore that claims have created.
+  if (proposal.kind === "set-semaphore") return state.resources.get(proposal.name) === undefined;
   if (proposal.kind === "set-token") {
     const known = state.tokens.get(proposal.name);
     return tokenBytes(proposal) > Math.max(smallTokenBytesMax, known === undefined ? 0 : tokenBytes(known));

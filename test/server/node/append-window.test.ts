@@ -81,3 +81,19 @@ it.each([
   expect(1_000 * replies.length).toBeGreaterThan(5 * appendBytesMin);
   expect(countOf("applied")).toBe(replies.length);
 });
+
+it("with a disk that takes 2 s, steady renewals do not starve a release", () => {
+  const { fixture, run } = leaderWith(Infinity, 2_000 / tickMs);
+  const renewFor = (ms: number): void => {
+    for (let left = ms; left > 0; left -= 250) {
+      fixture.keepAlive("s");
+      run(250);
+    }
+  };
+  renewFor(3_000);
+
+  const release = fixture.release("s", "held");
+  renewFor(6_000);
+
+  expect(release.reply?.kind).toBe("applied");
+});

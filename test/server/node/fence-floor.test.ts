@@ -5,6 +5,7 @@ import { createLockState } from "../../../src/core/locks/packed/state.ts";
 import { defaultSettings } from "../../../src/core/locks/settings.ts";
 import { createConfiguration } from "../../../src/core/raft/configuration.ts";
 import { agreedWallMs, fenceFloorAt } from "../../../src/server/node/fence-floor.ts";
+import { ProposalQueue } from "../../../src/server/node/proposals.ts";
 import { TestMachine } from "../../core/locks/test-machine.ts";
 import { DriverFixture } from "./harness.ts";
 
@@ -59,6 +60,16 @@ describe("a new leader whose counter was rolled back", () => {
     expect([fenceOf(fixture), reportsOf(fixture)]).toEqual([fenceFloorAt(nowMs - 100), []]);
   });
 
+  it("raises it before a renewal, which may also grant a claim", () => {
+    const queue = new ProposalQueue();
+    queue.addKeepAlive({ sessionId: "s", seen: 0 }, () => undefined);
+    queue.addFirst({ kind: "raise-fence", fence: 9 }, () => undefined);
+
+    const kinds = [...queue.takeBatch(10), ...queue.takeBatch(10)].map(({ proposal }) => proposal.kind);
+
+    expect(kinds).toEqual(["raise-fence", "keep-alive"]);
+  });
+
   it.each([undefined, nowMs - yearMs])(
     "serves if its peer's clock reads %s, reports that, and raises it later",
     (wallMs) => {
@@ -74,6 +85,15 @@ describe("a new leader whose counter was rolled back", () => {
       expect(reportsOf(fixture)).toEqual(["fence-floor-deferred", "fence-floor-raised"]);
     },
   );
+});
+
+it("a first leader whose clock is fast starts the counter at the time of the others", () => {
+  const fixture = new DriverFixture({ initialMembers: ["n1@1", "n2@1", "n3@1"] });
+  for (const peer of ["n2@1", "n3@1"]) fixture.peerWallMs.set(peer, nowMs - yearMs);
+
+  fixture.winElection().commit();
+
+  expect(fixture.node.staleView().state.fence).toBe(fenceFloorAt(nowMs - yearMs));
 });
 
 it("`raise-fence` precedes the grants of its own entry, and never lowers the counter", () => {

@@ -206,18 +206,21 @@ describe("a full state", () => {
     const b = machine();
     b.do(token("known", 64));
     b.do(semaphore("known"));
+    b.open("user");
+    b.acquire("user", "user-1", { semaphore: "claimed", permits: 1, capacity: 1 });
     const proposals = [
       semaphore("new"),
       token("new", 64),
       semaphore("known"),
       token("known", 64),
       token("new", 2),
+      semaphore("claimed"),
     ];
 
     const pending = { count: 0, textLength: 0, extraBytes: 0 };
     const rejected = proposals.map((proposal) => exceedsBudget(b.state, proposal, pending, 1_000));
 
-    expect(rejected).toEqual([true, true, false, false, false]);
+    expect(rejected).toEqual([true, true, false, false, false, false]);
   });
 
   it("is not overfilled by a burst of sessions with many metadata keys", () => {
