@@ -24,6 +24,10 @@ export class SendWindow {
   #bytes = windowBytesMin;
   #decayedAtMs = 0;
   #roundTripMsMin = Infinity;
+  /** The round-trip time of the last write that found the link empty. */
+  #emptyRoundTripMs = 0;
+  /** True until such a write gets its first acknowledgment. */
+  #isProbing = false;
   /** The total written when the window was last more than half full. */
   #usedUntil = 0;
 
@@ -43,6 +47,7 @@ export class SendWindow {
   recordWrite(bytes: number, nowMs: number): void {
     this.#resize(this.#bytes * 2 ** ((this.#decayedAtMs - nowMs) / halfLifeMs));
     this.#decayedAtMs = nowMs;
+    this.#isProbing ||= this.#inFlight < ackEveryBytes;
     this.#written += bytes;
     this.#writes.add({ end: this.#written, atMs: nowMs });
     if (this.#inFlight > this.#bytes / 2) this.#usedUntil = this.#written;
@@ -55,7 +60,14 @@ export class SendWindow {
     const bytes = total - this.#acked;
     this.#acked = total;
     while ((this.#writes.oldest?.end ?? total) < total) this.#writes.removeOldest();
-    this.#roundTripMsMin = Math.min(this.#roundTripMsMin, nowMs - this.#writtenAtMs(total));
+    const roundTripMs = nowMs - this.#writtenAtMs(total);
+    // An empty link shows the path's own delay, which a new route can raise. One late reading may be a busy peer's.
+    if (this.#isProbing) {
+      this.#roundTripMsMin = Math.max(this.#roundTripMsMin, this.#emptyRoundTripMs);
+      this.#emptyRoundTripMs = roundTripMs;
+      this.#isProbing = false;
+    }
+    this.#roundTripMsMin = Math.min(this.#roundTripMsMin, roundTripMs);
     // A busy process is late too, but then reads all that has arrived. Only a slow link leaves old bytes in flight.
     const isQueuing = nowMs - this.#writtenAtMs(total + ackEveryBytes) > this.#roundTripMsMin + delayMsMax;
     // The window halves or doubles in one round trip.

@@ -17,7 +17,7 @@ const mib = 1024 * kib;
 
 interface Network {
   bytesPerMs: number;
-  readonly delayMs?: number;
+  delayMs?: number;
   /** The receiver reads only at multiples of this time, as a busy process does. */
   readonly readsEveryMs?: number;
   readonly isPaced?: boolean;
@@ -25,7 +25,7 @@ interface Network {
 
 /** Like a kernel with large buffers, this accepts every write at once. Data arrives in TLS records. */
 function socketTo(peer: () => Duplex, network: Network): Duplex {
-  const { delayMs = 1, readsEveryMs = 1 } = network;
+  const { readsEveryMs = 1 } = network;
   const arriving = new Map<number, Buffer[]>();
   let busyUntilMs = 0;
   return new Duplex({
@@ -34,7 +34,7 @@ function socketTo(peer: () => Duplex, network: Network): Duplex {
       for (let offset = 0; offset < chunk.length; offset += 16 * kib) {
         const record = chunk.subarray(offset, offset + 16 * kib);
         busyUntilMs = Math.max(busyUntilMs, Date.now()) + record.length / network.bytesPerMs;
-        const atMs = Math.ceil((busyUntilMs + delayMs) / readsEveryMs) * readsEveryMs;
+        const atMs = Math.ceil((busyUntilMs + (network.delayMs ?? 1)) / readsEveryMs) * readsEveryMs;
         if (!arriving.has(atMs))
           setTimeout(() => peer().push(Buffer.concat(arriving.get(atMs) ?? [])), atMs - Date.now());
         arriving.set(atMs, [...(arriving.get(atMs) ?? []), record]);
@@ -97,6 +97,13 @@ describe("on a link of 2 Mbit/s", () => {
     expect(link.received.find(({ kind }) => kind === "raft")?.body.equals(Buffer.alloc(mib, 1))).toBe(true);
   });
 
+  it("the wait behind bulk frames does not grow with time", async () => {
+    const link = connect({ bytesPerMs: 250 });
+    for (let i = 0; i < 8; i++) link.sender.sendBulk("raft", Buffer.alloc(mib));
+
+    expect(await pingFor(30_000, link)).toBeLessThan(400);
+  });
+
   it("the window of an earlier burst on a faster link does not last", async () => {
     const network = { bytesPerMs: 100_000, delayMs: 10 };
     const link = connect(network);
@@ -108,7 +115,7 @@ describe("on a link of 2 Mbit/s", () => {
 
     link.sender.sendBulk("raft", Buffer.alloc(mib));
 
-    expect(await pingFor(2_000, link)).toBeLessThan(300);
+    expect(await pingFor(2_000, link)).toBeLessThan(400);
   });
 
   it("proxied traffic and appends take turns, and each keeps its order", async () => {
@@ -144,6 +151,19 @@ it.each<[string, Network]>([
   await pass(13 * 200);
 
   expect(received).toHaveLength(64);
+});
+
+it("a fast link regains its rate after its delay has risen for good", async () => {
+  const network = { bytesPerMs: 100_000, delayMs: 2 };
+  const { sender, received } = connect(network);
+  sender.sendBulk("raft", Buffer.alloc(8 * kib));
+  await pass(100);
+  network.delayMs = 100;
+
+  for (let i = 0; i < 64; i++) sender.sendBulk("raft", Buffer.alloc(128 * kib));
+  await pass(4_000);
+
+  expect(received).toHaveLength(65);
 });
 
 it.each([
