@@ -51,8 +51,10 @@ export interface Identity {
   readonly restoreWaitMs?: number | undefined;
 }
 
-/** Outlasts the leases that clients take by default: a scheduled run's TTL of two minutes, and a lock-delay. */
-export const restoreWaitMsMin = 125_000;
+/** The default TTL of a scheduled run, which outlasts a restart of the whole cluster. No client's default is longer. */
+export const scheduledTtlMs = 120_000;
+/** Outlasts that lease and the default lock-delay. */
+export const restoreWaitMsMin = scheduledTtlMs + 5_000;
 
 /** Returns how long a node waits before it bootstraps a restored cluster, or 0 if it was not restored. */
 export function restoreWaitMsOf({ seed, restoreWaitMs = restoreWaitMsMin }: Identity): number {

@@ -68,8 +68,9 @@ it("a restored cluster waits for the leases that its backup lacks", async () => 
     return readIdentity(data)?.restoreWaitMs;
   };
   expect(await waitMsAfter("default")).toBe(125_000);
-  await holdfast(["cluster", "settings", "set", "defaultTtlMs", "10m"], cluster.urls);
   await holdfast(["cluster", "settings", "set", "lockDelayMs", "7s"], cluster.urls);
+  expect(await waitMsAfter("delayed")).toBe(127_000);
+  await holdfast(["cluster", "settings", "set", "defaultTtlMs", "10m"], cluster.urls);
   expect(await waitMsAfter("longer")).toBe(607_000);
   await node.stop();
 

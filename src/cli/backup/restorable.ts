@@ -2,7 +2,7 @@
 import { createHash } from "node:crypto";
 import { createReadStream } from "node:fs";
 import { present } from "../../base/assert.ts";
-import { restoreWaitMsMin } from "../../base/identity.ts";
+import { restoreWaitMsMin, scheduledTtlMs } from "../../base/identity.ts";
 import { countSessions, type MachineState } from "../../core/locks/records.ts";
 import { grantedTtlMs } from "../../core/locks/settings.ts";
 import type { BufferedBackup } from "../../server/snapshots/backup-file.ts";
@@ -54,7 +54,8 @@ export async function readRestorable(path: string, options: RestoreOptions): Pro
 
 function leaseWaitMsOf(state: MachineState): number {
   const settings = present(state.settings, "settings of a backup");
-  return Math.max(restoreWaitMsMin, grantedTtlMs(settings, settings.defaultTtlMs) + settings.lockDelayMs);
+  const ttlMs = Math.max(scheduledTtlMs, grantedTtlMs(settings, settings.defaultTtlMs));
+  return Math.max(restoreWaitMsMin, ttlMs + settings.lockDelayMs);
 }
 
 /** Neither choice is safe to assume: one revives deleted secrets, and the other locks every client out. */

@@ -12,9 +12,6 @@ import { type HttpClient, pathWith } from "../http-client.ts";
 import type { RunHost } from "./host.ts";
 import type { RunOptions, RunPlan } from "./plan.ts";
 
-/** Long enough to outlast a restart of the whole cluster. */
-export const scheduledTtlMs = 120_000;
-
 export interface ScheduledRun {
   readonly expression: string;
   /** Undefined without `--time-zone`. */

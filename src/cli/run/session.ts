@@ -4,6 +4,7 @@
  */
 
 import type { ClusterView, SessionView } from "../../api/types.ts";
+import { scheduledTtlMs } from "../../base/identity.ts";
 import { namedOwnerId } from "../../clients/typescript/protocol/index.ts";
 import type { ClaimStatus, ClientSession } from "../../clients/typescript/session/index.ts";
 import { randomHex } from "../../clients/typescript/transport/index.ts";
@@ -23,7 +24,6 @@ import { isOrphanedIn } from "./borrowers.ts";
 import type { NestingParts } from "./enclosing-claims.ts";
 import type { RunOptions } from "./plan.ts";
 import type { RunReport } from "./report.ts";
-import { scheduledTtlMs } from "./schedule.ts";
 
 /** Prefix for the `owner` values that `holdfast run` generates. */
 const ownPrefix = "run-";
