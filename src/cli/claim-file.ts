@@ -5,7 +5,7 @@
  * claim with unknown IDs.
  */
 import { randomUUID } from "node:crypto";
-import { readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { lstatSync, readdirSync, readFileSync, renameSync, rmSync, utimesSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { isClaimId, isSessionId } from "../api/names.ts";
@@ -48,15 +48,37 @@ export class ClaimFile {
   }
 }
 
-/** Saves a claim whose caller named no file. Returns the path, or undefined if it cannot be written. */
-export function writeTemporaryClaimFile(record: SavedClaim): string | undefined {
-  const path = join(tmpdir(), `holdfast-claim-${randomUUID()}`);
+const temporaryPrefix = "holdfast-claim-";
+/** A lease outlasts its TTL while the cluster has no leader. */
+const keptMs = 3_600_000;
+
+/**
+ * Saves a claim whose caller named no file. Returns the path, or undefined if it cannot be written. The file's
+ * modification time is the end of its lease, by which a later call deletes it.
+ */
+export function writeTemporaryClaimFile(record: SavedClaim, leftMs: number): string | undefined {
+  const path = join(tmpdir(), temporaryPrefix + randomUUID());
   try {
+    deleteExpiredFiles();
     write(path, record, "wx");
+    utimesSync(path, new Date(), new Date(Date.now() + leftMs));
     return path;
   } catch {
     // The claim is held, and ends with its TTL.
     return undefined;
+  }
+}
+
+function deleteExpiredFiles(): void {
+  try {
+    for (const name of readdirSync(tmpdir()).filter((each) => each.startsWith(temporaryPrefix))) {
+      const path = join(tmpdir(), name);
+      const stats = lstatSync(path, { throwIfNoEntry: false });
+      const isOwn = stats?.isFile() === true && stats.uid === (process.getuid?.() ?? stats.uid);
+      if (isOwn && stats.mtimeMs + keptMs < Date.now()) rmSync(path, { force: true });
+    }
+  } catch {
+    // A directory may be writable but not readable.
   }
 }
 

@@ -1,7 +1,12 @@
 import { existsSync, mkdirSync, readdirSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { afterEach, beforeEach, expect, test } from "vitest";
-import { ClaimFile, readClaimFile, type SavedClaim } from "../../src/cli/claim-file.ts";
+import { afterEach, beforeEach, expect, onTestFinished, test, vi } from "vitest";
+import {
+  ClaimFile,
+  readClaimFile,
+  type SavedClaim,
+  writeTemporaryClaimFile,
+} from "../../src/cli/claim-file.ts";
 import { CliError } from "../../src/cli/exit-codes.ts";
 import { temporaryDirectory } from "../support/temporary-directory.ts";
 
@@ -74,4 +79,18 @@ test("the exit code is 73 for an unwritable or unreadable claim file, and 64 for
       text,
     ).toBe(64);
   }
+});
+
+test("a temporary claim file is deleted by the first one that is written an hour after its lease", () => {
+  vi.stubEnv("TMPDIR", temporary.path);
+  vi.useFakeTimers({ toFake: ["Date"] });
+  onTestFinished(() => void vi.unstubAllEnvs().useRealTimers());
+  const hourMs = 3_600_000;
+  writeFileSync(path, "not a temporary claim file");
+  const paths = [60_000, 2 * hourMs].map((leftMs) => writeTemporaryClaimFile(record, leftMs) ?? "");
+  vi.setSystemTime(Date.now() + 2.5 * hourMs);
+
+  paths.push(writeTemporaryClaimFile(record, 0) ?? "", path);
+
+  expect(paths.map(existsSync)).toEqual([false, true, true, true]);
 });

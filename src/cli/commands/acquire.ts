@@ -82,7 +82,9 @@ export async function acquire({ operands, options, output }: Online<AcquireOptio
       file?.write(saved);
       if (holder !== undefined) reportTimeLeft(output, session, claimId, { holder });
       else if (ids.ownSession)
-        reportTimeLeft(output, session, claimId, { claimFile: claimFile ?? writeTemporaryClaimFile(saved) });
+        reportTimeLeft(output, session, claimId, {
+          claimFile: claimFile ?? writeTemporaryClaimFile(saved, session.leftMs()),
+        });
       return exitCodes.ok;
     }
   } catch (error) {

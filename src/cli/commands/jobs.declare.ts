@@ -22,6 +22,7 @@ export const jobCommands: CommandTable = {
     summary: "stop monitoring a job",
     details: [
       "The job's next run with --schedule or --overdue-after monitors it again. Its history and --once keys stay.",
+      "The job's time zone is forgotten, so a later run with --schedule needs --time-zone.",
     ],
     operands: { name: "the job's lock" },
     examples: { "holdfast jobs rm cron/backup": "silence the alerts of a retired job" },

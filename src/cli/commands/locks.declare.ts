@@ -153,8 +153,9 @@ export const lockCommands: CommandTable = {
     summary: "acquire a lock or semaphore permits, and print the fencing token",
     details: [
       "Waits indefinitely by default. Nothing renews the lock after the command exits, so --ttl must outlast your work. --claim-file",
-      "saves what `release` needs; without it, stderr names a temporary file. --keep stays in the foreground, renews the session, and",
-      "releases on TERM, INT, or EOF on a piped stdin. With --keep, exit code 90 means that the lock was lost.",
+      "saves what `release` needs; without it, stderr names a temporary file, which a later call deletes an hour after the TTL.",
+      "--keep stays in the foreground, renews the session, and releases on TERM, INT, or EOF on a piped stdin.",
+      "With --keep, exit code 90 means that the lock was lost.",
     ],
     operands: { name: "lock or semaphore name, such as billing/close" },
     options: {

@@ -75,7 +75,8 @@ export class StepLease {
   close(hasStopped: boolean): Promise<void> {
     this.#closed.abort();
     if (!hasStopped) this.#session?.stop();
-    this.#closing ??= (hasStopped ? this.#session?.close() : undefined) ?? Promise.resolve();
+    const { timeout } = this.#parts.options;
+    this.#closing ??= (hasStopped ? this.#session?.close(timeout) : undefined) ?? Promise.resolve();
     return this.#closing;
   }
 

@@ -43,6 +43,16 @@ describe("`release --as`", () => {
     expect(await world.lock("a")).toMatchObject({ state: "free" });
   });
 
+  it("frees the lock at once after a step that ended during an outage", async () => {
+    const run = await startRun(world, step, { workMs: 1_000 });
+    run.machine.isPartitioned = true;
+    await world.advance(5_000);
+    run.machine.isPartitioned = false;
+    expect(await world.until(run.ended)).toBe(0);
+
+    expect(await releaseAs()).not.toHaveProperty("holdsInUse");
+  });
+
   it("stops a step even if the name is used again at once", async () => {
     const run = await startRun(world, step, { stopMs: 3_000 });
 
