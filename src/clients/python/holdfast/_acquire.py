@@ -44,6 +44,7 @@ _GIVE_UP_SECONDS = 2.0
 _FIRST_RESPONSE_SECONDS = 2.0  # A wait limit is also a deadline, but leaves this long to reach a node.
 _SHORT_LIVED_SECONDS = 2.0
 _GRACE_SECONDS = 0.1  # For the cluster's own response to the end of the wait.
+_QUEUED_GRACE_SECONDS = 1.0  # More for a wait limit, because naming the blocking claims takes two round trips.
 # The claim of a nested `holdfast run`, which covers only the processes inside that command.
 _SCOPED_PREFIX = "run_"
 
@@ -95,11 +96,12 @@ class Acquisition:
         self._runtime, self._target, self._is_own = runtime, target, is_own
         self._started = monotonic()
         wait_end, end = (math.inf if each is None else self._started + each for each in limits)
-        is_try_lock = wait_end == self._started
+        is_try_lock, own_end = wait_end == self._started, end
         if not is_try_lock:
             end = min(end, max(wait_end, self._started + _FIRST_RESPONSE_SECONDS))
         # The cluster normally ends the wait by the call's deadline, and names the blocking claims.
         self._deadline, self.gives_up_at = min(wait_end, end), end + _GRACE_SECONDS
+        self.gives_up_queued_at = min(own_end, end + _QUEUED_GRACE_SECONDS) + _GRACE_SECONDS
         self._may_block = may_block and end == math.inf  # A request cannot be cut short.
         self.workers = runtime.hold_workers if places is None else runtime.workers
         self._wait_max = _WAIT_SECONDS_MAX

@@ -326,7 +326,8 @@ class _Call:
 
     def time_left(self, most: float | None = None) -> float | None:
         """Shortens a wait to the call's deadline. Raises the call's error if that has passed."""
-        left = self.acquisition.gives_up_at - monotonic()
+        acquisition = self.acquisition
+        left = (acquisition.gives_up_queued_at if self._has_waited else acquisition.gives_up_at) - monotonic()
         if left > 0:
             return most if left == math.inf else min(left, left if most is None else most)
         self._is_past_deadline, name = True, self._lock.name

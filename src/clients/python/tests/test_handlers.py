@@ -24,6 +24,22 @@ def test_deadline_of_a_taken_lock():
     assert view(A)["holders"] == []
 
 
+def test_wait_limit_on_a_slow_network():
+    """still names the holder"""
+    other.lock(A).acquire()
+    h.lock(B).acquire()
+    send = _http.Pool.send
+
+    def send_slowly(*arguments):
+        response = send(*arguments)
+        time.sleep(0.2)
+        return response
+
+    _http.Pool.send = send_slowly
+    with raises(NotAcquired, "other"), h.lock(A, wait=3):
+        pass
+
+
 def test_deadline_without_a_cluster():
     """raises Unavailable at the deadline instead of the timeout, on a thread and in a task"""
     with socket.create_server(("127.0.0.1", 0)) as silent:

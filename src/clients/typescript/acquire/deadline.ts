@@ -9,6 +9,8 @@ import type { AcquireContext, AcquireRequest, CallProgress } from "./acquire-req
 
 /** Time for the cluster's own response to the end of the wait. */
 const graceMs = 100;
+/** More time for that after a wait limit, because naming the blocking claims takes two round trips. */
+const queuedGraceMs = 1_000;
 
 /** Calls `run` with a request whose signal is also aborted at the deadline, with the error for the caller. */
 export async function withDeadline<T>(
@@ -18,10 +20,16 @@ export async function withDeadline<T>(
   run: (request: AcquireRequest) => Promise<T>,
 ): Promise<T> {
   const { controller, release } = deriveController(request.signal);
-  const { deadlineMs = 0 } = request;
-  const cancelTimer = clock.host.after(deadlineMs + graceMs, () => {
+  const { deadlineMs = 0, slackMs = 0, scope } = request;
+  const expire = (): void => {
     progress.isPastDeadline = true;
     controller.abort(errorAtDeadline(request, progress));
+  };
+  // A named holder's claim cannot be withdrawn, so its caller must learn of a late grant.
+  const extraMs = Math.min(slackMs, scope === "named-holder" ? Infinity : queuedGraceMs);
+  let cancelTimer = clock.host.after(deadlineMs + graceMs, () => {
+    if (!progress.wasQueued || extraMs <= 0) expire();
+    else if (extraMs < Infinity) cancelTimer = clock.host.after(extraMs, expire);
   });
   try {
     return await run({ ...request, signal: controller.signal });

@@ -100,10 +100,12 @@ export class CallRunner {
       call.isTerm = plan.isTerm === true;
       const isInherited = this.#inheritedName(call, plan) !== undefined;
       const { scope, owner } = this.#assignOwner(call, plan, isInherited);
+      const deadlineMs = deadlineIn(options);
       const request: AcquireRequest = {
         wanted,
         waitMs,
-        deadlineMs: deadlineIn(options),
+        deadlineMs,
+        slackMs: (options.deadlineMs ?? Infinity) - (deadlineMs ?? 0),
         maxHoldMs,
         minHoldMs,
         lockDelayMs,

@@ -97,6 +97,42 @@ describe("a call with a deadline of 500 ms", () => {
   });
 });
 
+describe("a queued call with a wait limit of 3 s", () => {
+  beforeEach(() => world.until(new VirtualApplication(world, { label: "rival" }).holdfast.lock("a")));
+
+  it("names the holder on a slow network", async () => {
+    app.faults = () => ({ responseDelayMs: 200 });
+
+    const { error } = await failureOf(app.holdfast.lock("a", { waitMs: 3_000 }));
+
+    expect(error).toMatchObject({ code: "wait-timeout", blockedBy: [{ label: "rival" }] });
+  });
+
+  it.each([
+    [undefined, 4_200],
+    [3_000, 3_200],
+  ])("with a deadline of %s ms, ends within %d ms if the cluster falls silent", async (deadlineMs, msMax) => {
+    world.host.after(200, () => (app.faults = () => "undelivered"));
+    world.host.after(200, () => world.killLeader());
+
+    const { error, ms } = await failureOf(app.holdfast.lock("a", { waitMs: 3_000, deadlineMs }));
+
+    expect([error, ms <= msMax]).toMatchObject([{ name: "NotAcquiredError" }, true]);
+  });
+});
+
+it("a named holder, which cannot withdraw its claim, learns of a grant that arrives after its wait limit", async () => {
+  const rival = await world.until(app.holdfast.lock("a"));
+  const named = new VirtualApplication(world, { as: "ci" });
+  const call = named.holdfast.lock("a", { waitMs: 3_000 });
+  named.faults = failing("GET claims", { responseDelayMs: 2_500 });
+  await world.advance(2_900);
+
+  await world.until(rival.release());
+
+  expect(await world.until(call)).toHaveProperty("fence");
+});
+
 it("a deadline that is a point in time is rejected", async () => {
   await expect(app.holdfast.lock("a", { deadlineMs: Date.now() + 500 })).rejects.toThrow(TypeError);
 });
