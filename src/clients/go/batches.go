@@ -27,6 +27,9 @@ const (
 // errUnbatched means that a node or gateway does not accept the batch, but may accept its operations alone.
 var errUnbatched = errors.New("the batch was rejected")
 
+// errBatchesPaused means that the try was not sent.
+var errBatchesPaused = fmt.Errorf("%w earlier", errUnbatched)
+
 type batches struct {
 	mutex     sync.Mutex
 	pipelines map[pipelineKey]*pipeline // Those with requests in flight.
@@ -70,7 +73,7 @@ type member struct {
 func (t *transport) sendBatchable(ctx context.Context, to destination, r request, token string, timeout time.Duration) (response, error) {
 	key := pipelineKey{to.base, to.clusterID, token, r.lane()}
 	if at, ok := t.batches.pausedAt.Load(to.base); ok && time.Since(at.(time.Time)) < batchPause {
-		return response{}, errUnbatched
+		return response{}, errBatchesPaused
 	} else if t.batches.startAlone(key) {
 		defer t.endBatch(key)
 		return t.send(ctx, to, r, token, timeout)

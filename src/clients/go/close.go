@@ -61,7 +61,7 @@ func (s *session) unreleased() (locks []*Lock) {
 	return locks
 }
 
-// withdrawAbandoned is for a session that is left to expire, where those claims could still be granted.
+// withdrawAbandoned is for a session that is left to expire, where those claims could still be granted or held.
 func (s *session) withdrawAbandoned() {
 	s.mutex.Lock()
 	abandoned := s.abandoned

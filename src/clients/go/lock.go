@@ -314,6 +314,11 @@ func (l *Lock) release(report func(error)) {
 		report(lostError(l.name, cause))
 		return
 	}
+	if errors.Is(cause, ErrClosed) {
+		s.mutex.Lock()
+		s.abandoned = append(s.abandoned, l)
+		s.mutex.Unlock()
+	}
 	report(fmt.Errorf("%w: %w", ErrUnavailable, cause))
 	// Cluster time stops during an outage, so the session may outlive its lease.
 	if hook := l.beforeLateRelease.Load(); hook != nil {

@@ -36,7 +36,7 @@ type session struct {
 	locks       map[*Lock]struct{} // Requested, or granted and not yet unlocked.
 	pending     map[string]*Lock   // Requested, by claim ID.
 	reported    map[string]error   // A named holder's losses that Unlock has already reported, by claim ID.
-	abandoned   []*Lock            // The claims that were pending when the client was closed.
+	abandoned   []*Lock            // The claims that were pending or being released when the client was closed.
 	waiters
 }
 

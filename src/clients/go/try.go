@@ -87,7 +87,7 @@ func (n *nodes) exchange(ctx context.Context, t *try, timeout time.Duration) (re
 		}
 		return n.send(ctx, d, t.request, token, timeout-time.Since(t.sent))
 	})
-	if err != nil && ctx.Err() != nil || err == errUnbatched {
+	if err != nil && ctx.Err() != nil || errors.Is(err, errUnbatched) {
 		return response{}, err
 	}
 	return n.record(t, result, err)

@@ -237,6 +237,27 @@ export const shutdown: readonly Scenario[] = [
     }),
   ),
   {
+    title: "completes an unconfirmed release when it is closed with another hold",
+    needs: ["shutdown"],
+    async run(scene) {
+      const { client, proxy } = await scene.client();
+      const [kept, released] = [scene.name("kept"), scene.name("released")];
+      await client.lock(kept);
+      const hold = await client.lock(released);
+      proxy.respondItself({ status: "502 Bad Gateway" });
+      client.send("release", { hold: hold.id });
+      await pause(1_500);
+
+      const closed = client.send("close", { timeoutMs: 500 });
+      await pause(100);
+      proxy.respondItself(undefined);
+      await closed.reply;
+
+      await scene.until("the release", async () => (await scene.operator.heldUnder(scene.prefix)).length < 2);
+      expect(await scene.operator.heldUnder(scene.prefix)).toEqual([kept]);
+    },
+  },
+  {
     title: "does not end the hand-back of a revoked hold when it is closed",
     needs: ["shutdown"],
     async run(scene) {

@@ -119,7 +119,9 @@ final class Claim {
     if (!session.client.scope.isOpen()) { // Other holds may keep the session open, and its end has no outcome.
       return session.client.sendWhileClosing(releaseRequest()).thenApply(response -> session.lapse());
     }
+    session.releasing.add(this);
     Scope scope = session.scope.child(() -> {
+      session.releasing.remove(this);
       if (!result.isDone()) {
         HoldfastException why = session.lapse();
         boolean isLost = why != null && List.of("session-expired", "not-found").contains(why.code());

@@ -28,6 +28,8 @@ final class Session {
   final Waiters waiters;
   /** Requested, or granted and not yet closed by the application. */
   final Set<Claim> claims = new HashSet<>();
+  /** The claims whose release no node has confirmed yet. */
+  final Set<Claim> releasing = new HashSet<>();
   /** A named holder's lost claims that {@link Hold#close} has already reported, by ID. */
   final Map<String, Claim> reported = new HashMap<>();
   /** True for the session of a {@link FakeHold}, which sends nothing. */

@@ -9,6 +9,7 @@ import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.BiConsumer;
 import java.util.function.Consumer;
+import java.util.stream.Stream;
 
 /** Provides a client's current session, and opens one when there is none. Confined to the loop. */
 final class Sessions implements Recovery.Participant {
@@ -99,7 +100,7 @@ final class Sessions implements Recovery.Participant {
 
   /**
    * Ends all calls and holds in this client, and stops renewing. {@code mustWithdraw} means that the session may stay
-   * in the cluster for a while, where its waiting claims could still be granted.
+   * in the cluster for a while, where its waiting claims could still be granted, and its released ones still held.
    */
   CompletableFuture<Void> stop(boolean mustWithdraw) {
     if (!isStopped) {
@@ -108,8 +109,8 @@ final class Sessions implements Recovery.Participant {
         current.claims.stream().filter(claim -> claim.grant != null && claim.ended.isDone()).forEach(lost::add);
       }
       if ((mustWithdraw || !lost.isEmpty()) && current != null && named == null) {
-        withdrawals = CompletableFuture.allOf(current.claims.stream()
-            .filter(claim -> claim.grant == null)
+        Stream<Claim> waiting = current.claims.stream().filter(claim -> claim.grant == null);
+        withdrawals = CompletableFuture.allOf(Stream.concat(waiting, current.releasing.stream())
             .map(claim -> sendWhileClosing(claim.releaseRequest()))
             .toArray(CompletableFuture<?>[]::new));
       }
