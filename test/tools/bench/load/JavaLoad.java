@@ -1,12 +1,17 @@
+import com.example.holdfast.Hold;
 import com.example.holdfast.Holdfast;
+import com.example.holdfast.HoldfastException;
 import com.example.holdfast.JsonLines;
+import com.example.holdfast.LockRequest;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.Queue;
+import java.util.concurrent.BlockingQueue;
 import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.locks.Lock;
+import java.util.concurrent.locks.LockSupport;
 
 /** The load process for the Java client, with one thread per client. See spec.ts for the protocol. */
 final class JavaLoad {
@@ -28,7 +33,11 @@ final class JavaLoad {
       Runtime.getRuntime().halt(1);
     });
     for (Map<?, ?> spec = JsonLines.read(); spec != null; spec = JsonLines.read()) {
-      new JavaLoad(spec).run();
+      if (spec.get("work").equals("failover")) {
+        new JavaLoad(spec).runFailover();
+      } else {
+        new JavaLoad(spec).run();
+      }
     }
   }
 
@@ -71,6 +80,37 @@ final class JavaLoad {
       lock.unlock();
       if (isMeasuring) {
         acquireMs.add(acquired);
+      }
+    }
+  }
+
+  private void runFailover() throws InterruptedException {
+    BlockingQueue<List<Long>> grants = new LinkedBlockingQueue<>();
+    for (long i = 0; i < (Long) spec.get("clients"); i++) {
+      long index = i;
+      new Thread(() -> cycleThroughFailures(index, grants)).start();
+    }
+    while (true) {
+      Thread.sleep(100);
+      long atMs = System.currentTimeMillis();
+      List<List<Long>> latest = new ArrayList<>();
+      grants.drainTo(latest);
+      JsonLines.write(Map.of("kind", "grants", "grants", latest, "atMs", atMs));
+    }
+  }
+
+  private void cycleThroughFailures(long index, Queue<List<Long>> grants) {
+    String[] endpoints = ((List<?>) spec.get("endpoints")).stream().map(each -> "http://" + each).toArray(String[]::new);
+    Holdfast client = Holdfast.builder().endpoints(endpoints).ttl(Duration.ofMillis((Long) spec.get("ttlMs"))).build();
+    Duration attempt = Duration.ofMillis((Long) spec.get("attemptMs"));
+    for (int abandoned = 0; true; ) {
+      try {
+        Hold hold = client.acquire(LockRequest.of("own/" + index + "-" + abandoned).deadline(attempt));
+        grants.add(List.of(index, System.currentTimeMillis()));
+        hold.close();
+      } catch (HoldfastException | InterruptedException e) {
+        abandoned++;
+        LockSupport.parkNanos((Long) spec.get("pauseMs") * 1_000_000);
       }
     }
   }

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import contextlib
+import itertools
 import json
 import os
 import sys
@@ -9,7 +11,7 @@ import threading
 import time
 from typing import Any
 
-from holdfast import Holdfast, Lock
+from holdfast import Holdfast, HoldfastError, Lock
 
 clients: list[Holdfast] = []
 
@@ -66,6 +68,29 @@ def run_cycles(spec: dict[str, Any]) -> None:
     emit("samples", elapsedMs=elapsed_ms, acquireMs=acquire_ms)
 
 
+def run_failover(spec: dict[str, Any]) -> None:
+    grants: list[tuple[int, float]] = []
+
+    def cycle(index: int) -> None:
+        client = Holdfast(
+            endpoints=[f"http://{each}" for each in spec["endpoints"]], ttl=spec["ttlMs"] / 1000
+        )
+        for abandoned in itertools.count():
+            with contextlib.suppress(HoldfastError):
+                while True:
+                    with client.lock(f"own/{index}-{abandoned}", deadline=spec["attemptMs"] / 1000):
+                        grants.append((index, 1000 * time.time()))
+            time.sleep(spec["pauseMs"] / 1000)
+
+    for index in range(spec["clients"]):
+        threading.Thread(target=cycle, args=(index,)).start()
+    while True:
+        time.sleep(0.1)
+        at_ms, count = 1000 * time.time(), len(grants)
+        emit("grants", grants=grants[:count], atMs=at_ms)
+        del grants[:count]
+
+
 threading.excepthook = fail
-for line in sys.stdin:
-    run_cycles(json.loads(line))
+for received in map(json.loads, sys.stdin):
+    (run_failover if received["work"] == "failover" else run_cycles)(received)

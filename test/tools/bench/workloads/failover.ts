@@ -14,7 +14,7 @@ export const failover: Workload = {
     !settings.tls &&
     hasHostFault(settings) &&
     settings.victims === "leader" &&
-    ["typescript", "go", "etcd", "ZooKeeper"].includes(clientOf(settings)),
+    ["typescript", "python", "go", "java", "etcd", "ZooKeeper"].includes(clientOf(settings)),
   measure,
 };
 
