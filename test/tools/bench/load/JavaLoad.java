@@ -9,6 +9,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Queue;
 import java.util.concurrent.BlockingQueue;
+import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.locks.Lock;
 import java.util.concurrent.locks.LockSupport;
@@ -45,18 +46,17 @@ final class JavaLoad {
     String scheme = (Boolean) spec.get("tls") ? "https://" : "http://";
     String[] endpoints = ((List<?>) spec.get("endpoints")).stream().map(each -> scheme + each).toArray(String[]::new);
     List<Thread> threads = new ArrayList<>();
+    CountDownLatch ready = new CountDownLatch(((Long) spec.get("clients")).intValue());
     for (int i = 0; i < (Long) spec.get("clients"); i++) {
       int index = (Boolean) spec.get("shared") ? 0 : i;
       if (index == CLIENTS.size()) {
         CLIENTS.add(Holdfast.builder().endpoints(endpoints).ttl(Duration.ofMillis((Long) spec.get("ttlMs"))).build());
       }
       Lock lock = CLIENTS.get(index).getLock((Boolean) spec.get("contended") ? "contended" : "own/" + i);
-      // The first cycle may open a session.
-      lock.lock();
-      lock.unlock();
-      threads.add(new Thread(() -> cycle(lock)));
+      threads.add(new Thread(() -> cycle(lock, ready)));
     }
     threads.forEach(Thread::start);
+    ready.await();
     Thread.sleep((Long) spec.get("rampUpMs"));
     long opened = System.nanoTime();
     isMeasuring = true;
@@ -72,7 +72,11 @@ final class JavaLoad {
     JsonLines.write(Map.of("kind", "samples", "elapsedMs", elapsedMs, "acquireMs", acquireMs));
   }
 
-  private void cycle(Lock lock) {
+  private void cycle(Lock lock, CountDownLatch ready) {
+    // The first cycle may open a session.
+    lock.lock();
+    lock.unlock();
+    ready.countDown();
     while (!isOver) {
       long begun = System.nanoTime();
       lock.lock();
