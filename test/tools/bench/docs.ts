@@ -5,7 +5,7 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { present } from "../../../src/base/assert.ts";
-import { type BenchResult, formatComparison, formatTable, type Series } from "./report.ts";
+import { type BenchResult, formatComparison, formatTable, type Ratio, type Series } from "./report.ts";
 
 /** The workload and the figure of each row. */
 const headlines = {
@@ -34,7 +34,7 @@ export function benchmarkFiles(root: string): ReadonlyMap<string, string> {
   ]);
   const textOf = (name: string): string =>
     name === "headlines"
-      ? formatTable("Three nodes", Object.fromEntries(rows))
+      ? formatTable("Three nodes", Object.fromEntries(rows), formatInWords)
       : formatResult(
           name === "peers" ? peers : onMachineOf(peers, resultOf(name)),
           new Set(rows.map(([, series]) => series)),
@@ -48,6 +48,13 @@ export function benchmarkFiles(root: string): ReadonlyMap<string, string> {
       ),
     ]),
   );
+}
+
+/** Higher is better for a rate, and lower for any other figure. */
+function formatInWords({ ratio, margin }: Ratio, row: string): string {
+  if (Math.abs(ratio - 1) <= margin) return "level";
+  const isBetter = ratio > 1 === row.includes("per second");
+  return `${Number(Math.max(ratio, 1 / ratio).toPrecision(2))}× ${isBetter ? "better" : "worse"}`;
 }
 
 /** Describes a machine only once. The latency of its disk differs between runs. */

@@ -28,13 +28,26 @@ export function formatComparison({ title, figures }: Comparison): string {
   return formatTable(`\`${title}\``, figures);
 }
 
-/** Each cell has the mean, and the first subject's as a multiple of it. */
-export function formatTable(title: string, rows: Comparison["figures"]): string {
+export interface Ratio {
+  readonly ratio: number;
+  readonly margin: number;
+}
+
+/** Describes how the first subject's figure in a row compares with another's. */
+type RatioFormat = (paired: Ratio, row: string) => string;
+
+const withMargin: RatioFormat = ({ ratio, margin }) => `${ratio.toFixed(2)} ± ${margin.toFixed(2)}`;
+
+/** Each cell has the mean and, by default, the first subject's as a multiple of it. */
+export function formatTable(title: string, rows: Comparison["figures"], formatRatio = withMargin): string {
   const subjects = [...new Set(Object.values(rows).flatMap(Object.keys))];
   const [first = "", ...others] = subjects;
   const lines = Object.entries(rows).map(([name, series]) => {
     const own = series[first] ?? [];
-    return [name, formatMean(own), ...others.map((other) => formatCell(own, series[other] ?? [], other))];
+    const cells = others.map((other) =>
+      formatCell(own, series[other] ?? [], other, (paired) => formatRatio(paired, name)),
+    );
+    return [name, formatMean(own), ...cells];
   });
   return [[title, ...subjects], ["---", ...subjects.map(() => "--:")], ...lines]
     .map((cells) => `| ${cells.join(" | ")} |`)
@@ -47,10 +60,15 @@ function formatMean(values: readonly number[]): string {
   return value.toLocaleString("en-US", { maximumFractionDigits: value < 10 ? 2 : value < 100 ? 1 : 0 });
 }
 
-function formatCell(own: readonly number[], other: readonly number[], subject: string): string {
+function formatCell(
+  own: readonly number[],
+  other: readonly number[],
+  subject: string,
+  formatRatio: (paired: Ratio) => string,
+): string {
   const paired = pairedRatio(own, other);
   if (paired === undefined || own.join() === other.join()) return formatMean(other);
   const spread = choices.system.some((system) => system === subject) ? peerSpread : controlSpread;
   const margin = Math.hypot(paired.margin, spread * paired.ratio);
-  return `${formatMean(other)} (${paired.ratio.toFixed(2)} ± ${margin.toFixed(2)})`;
+  return `${formatMean(other)} (${formatRatio({ ratio: paired.ratio, margin })})`;
 }
