@@ -24,7 +24,8 @@ function createCheckout() {
   };
   cpSync(join(root, ".ci"), join(cwd, ".ci"), { recursive: true });
   write(".ci/install", '#!/bin/sh\necho "$2" > test/.artifacts/installed\n[ "$FAILING" != tools ]\n');
-  write("tools/node/node_modules/.bin/node", "#!/bin/sh\n");
+  for (const folder of ["node", "shipped-node"])
+    write(`tools/${folder}/node_modules/.bin/node`, "#!/bin/sh\n");
   for (const file of ["tools/first/npm", "tools/first/npx"]) write(file, npm);
   write("test/tools/chaos/cli.mjs", 'console.log("1 passed, 0 failed, 0 skipped");');
   write("test/tools/bench/cost/budget.json", "{}");
@@ -50,8 +51,8 @@ it("the gate runs the same commands with the same seed after a change, and insta
 
   expect(before).toMatchObject({
     status: 0,
-    stages: ["check", "test", "libraries", "processes", "scenarios", "hung-follower"],
-    summary: "6 passed, 0 failed, 0 skipped",
+    stages: ["check", "test", "libraries", "processes", "shipped-node", "scenarios", "hung-follower"],
+    summary: "7 passed, 0 failed, 0 skipped",
   });
   expect(run([]).calls).toBe(before.calls);
   expect(installed()).toBe("--gate");
@@ -117,11 +118,11 @@ it("--full continues after a failure, and --resume reruns the quick stages and t
   write("test/fixed.test.ts", "");
   const second = run(["--full", "--resume"]);
 
-  expect(first).toMatchObject({ status: 1, summary: "15 passed, 1 failed, 0 skipped" });
+  expect(first).toMatchObject({ status: 1, summary: "16 passed, 1 failed, 0 skipped" });
   expect(second).toMatchObject({
     status: 0,
     stages: ["check", "test", "slow"],
-    summary: "16 passed, 0 failed, 0 skipped",
+    summary: "17 passed, 0 failed, 0 skipped",
   });
 });
 
@@ -137,4 +138,11 @@ it("--resume keeps no result of another depth, seed or product, or of a stage th
   expect(resumed()).toEqual(["sim"]);
   run(["--full", "sim"], { FAILING: "sim", TEST_SEED: "7" });
   expect(resumed()).toEqual(["sim"]);
+});
+
+it("the gate installs the version of Node.js that the release workflow ships", () => {
+  const read = (path: string) => readFileSync(join(root, path), "utf8");
+  const version = /node-version: (\d+)/.exec(read(".github/workflows/release.yml"))?.[1];
+
+  expect(read(".ci/install")).toContain(`install_shipped_node ${version}\n`);
 });
