@@ -243,7 +243,7 @@ export const restoring: Options = {
   ],
   "--holders-are-gone":
     "assert that all clients of the old cluster have stopped, and do not wait for their leases",
-  "--despite-clock": "restore even if the backup's timestamp is in the future",
+  "--despite-clock": "restore even if the backup's timestamp or fencing tokens are ahead of the clock",
 };
 
 export const page: Options = {

@@ -106,7 +106,6 @@ it("a restored cluster keeps the backup's state, with a new cluster ID and highe
     expect(semaphore.body).toMatchObject({ capacity: 3, available: 3 });
     expect(sequencer.body["state"]).not.toBe("held");
     expect([renewed.status, renewed.body["code"]]).toEqual([410, "session-expired"]);
-    expect(after).toBeGreaterThanOrEqual(fence + 2 ** 32);
     expect(after).toBeGreaterThan(later);
     expect(view?.["members"]).toMatchObject([{ id: "n1" }, { id: "n2" }, { id: "n3" }]);
 

@@ -42,7 +42,8 @@ export async function readRestorable(path: string, options: RestoreOptions): Pro
     throw new CliError({ exitCode: exitCodes.cannotCreate, code: "no-backup", detail }, error);
   });
   const { state } = backup.loaded;
-  checkClock(state.wallMs, options.despiteClock === true);
+  const { wallMsAtFloor } = await import("../../server/node/fence-floor.ts");
+  checkClock(Math.max(state.wallMs, wallMsAtFloor(state.fence)), options.despiteClock === true);
   checkTokenChoice(state, options);
   const { content, sha256 } =
     options.tokens === "expire" && state.tokens.size > 0 ? await withExpiredTokens(backup) : backup;
@@ -106,7 +107,7 @@ function checkClock(backupMs: number, ignoresClock: boolean): void {
   if (ignoresClock || Date.now() >= backupMs) return;
   const [now, then] = [Date.now(), backupMs].map((ms) => new Date(ms).toISOString());
   const detail =
-    `this host's clock (${now}) is behind the backup's timestamp (${then}), so fencing tokens could be reused\n` +
+    `this host's clock (${now}) is behind the backup's timestamp or fencing tokens (${then}), so those could be reused\n` +
     "Correct the clock on all hosts of the new cluster. If the old cluster's clock was ahead, pass --despite-clock, and never restore the same file twice.";
   throw new CliError({ exitCode: exitCodes.cannotCreate, code: "clock-behind", detail });
 }

@@ -15,6 +15,11 @@ export function fenceFloorAt(wallMs: number): number {
   return Math.floor((wallMs / 1000) * fencesPerSecond);
 }
 
+/** Returns the time at which the floor reaches this fencing token. */
+export function wallMsAtFloor(fence: number): number {
+  return Math.floor((fence / fencesPerSecond) * 1000);
+}
+
 /** Returns a time that a quorum's clocks have reached and on which a quorum agrees, or undefined if there is none. */
 export function agreedWallMs(
   configuration: Configuration,
