@@ -11,7 +11,11 @@ export const appendBytesMin = 128 * 1024;
 
 export class AppendWindow {
   readonly #periodTicks: number;
-  readonly #unapplied = new LinkedList<{ readonly bytes: number; readonly isRenewal: boolean }>();
+  readonly #unapplied = new LinkedList<{
+    readonly bytes: number;
+    readonly tick: number;
+    readonly isRenewal: boolean;
+  }>();
   /** When each of them was appended, except renewals. On a slow disk, those would keep the window closed for good. */
   readonly #appendedTicks = new LinkedList<number>();
   #unappliedBytes = 0;
@@ -27,13 +31,13 @@ export class AppendWindow {
 
   get isOpen(): boolean {
     return (
-      this.#ageTicks <= 2 * this.#periodTicks &&
+      this.#ticks - (this.#appendedTicks.oldest ?? this.#ticks) <= 2 * this.#periodTicks &&
       this.#unappliedBytes < Math.max(appendBytesMin, this.#recentBytes)
     );
   }
 
   get #ageTicks(): number {
-    return this.#ticks - (this.#appendedTicks.oldest ?? this.#ticks);
+    return this.#ticks - (this.#unapplied.oldest?.tick ?? this.#ticks);
   }
 
   /**
@@ -55,7 +59,7 @@ export class AppendWindow {
   }
 
   recordAppended(bytes: number, isRenewal: boolean): void {
-    this.#unapplied.add({ bytes, isRenewal });
+    this.#unapplied.add({ bytes, tick: this.#ticks, isRenewal });
     if (!isRenewal) this.#appendedTicks.add(this.#ticks);
     this.#unappliedBytes += bytes;
   }

@@ -8,7 +8,11 @@ import { defaultLimits } from "../../../src/server/transport/options.ts";
 import { SendWindow } from "../../../src/server/transport/send-window.ts";
 
 beforeEach(
-  () => void vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout", "Date", "performance"], now: 0 }),
+  () =>
+    void vi.useFakeTimers({
+      toFake: ["setTimeout", "clearTimeout", "setInterval", "clearInterval", "Date", "performance"],
+      now: 0,
+    }),
 );
 afterEach(() => void vi.useRealTimers());
 
@@ -21,20 +25,21 @@ interface Network {
   /** The receiver reads only at multiples of this time, as a busy process does. */
   readonly readsEveryMs?: number;
   readonly isPaced?: boolean;
+  /** Links that have the same object share their sender's uplink. */
+  readonly uplink?: { busyUntilMs: number };
 }
 
 /** Like a kernel with large buffers, this accepts every write at once. Data arrives in TLS records. */
 function socketTo(peer: () => Duplex, network: Network): Duplex {
-  const { readsEveryMs = 1 } = network;
+  const { readsEveryMs = 1, uplink = { busyUntilMs: 0 } } = network;
   const arriving = new Map<number, Buffer[]>();
-  let busyUntilMs = 0;
   return new Duplex({
     read() {},
     write(chunk: Buffer, _encoding, done) {
       for (let offset = 0; offset < chunk.length; offset += 16 * kib) {
         const record = chunk.subarray(offset, offset + 16 * kib);
-        busyUntilMs = Math.max(busyUntilMs, Date.now()) + record.length / network.bytesPerMs;
-        const atMs = Math.ceil((busyUntilMs + (network.delayMs ?? 1)) / readsEveryMs) * readsEveryMs;
+        uplink.busyUntilMs = Math.max(uplink.busyUntilMs, Date.now()) + record.length / network.bytesPerMs;
+        const atMs = Math.ceil((uplink.busyUntilMs + (network.delayMs ?? 1)) / readsEveryMs) * readsEveryMs;
         if (!arriving.has(atMs))
           setTimeout(() => peer().push(Buffer.concat(arriving.get(atMs) ?? [])), atMs - Date.now());
         arriving.set(atMs, [...(arriving.get(atMs) ?? []), record]);
@@ -46,7 +51,7 @@ function socketTo(peer: () => Duplex, network: Network): Duplex {
 
 function connect(network: Network, limits = defaultLimits) {
   const near: Duplex = socketTo(() => far, network);
-  const far: Duplex = socketTo(() => near, { ...network, readsEveryMs: 1 });
+  const far: Duplex = socketTo(() => near, { ...network, readsEveryMs: 1, uplink: { busyUntilMs: 0 } });
   const received: { kind: FrameKind; body: Buffer; atMs: number }[] = [];
   const errors: (string | undefined)[] = [];
   const sender = new Link(near, limits, { frame() {}, closed() {} });
@@ -97,11 +102,28 @@ describe("on a link of 2 Mbit/s", () => {
     expect(link.received.find(({ kind }) => kind === "raft")?.body.equals(Buffer.alloc(mib, 1))).toBe(true);
   });
 
-  it("the wait behind bulk frames does not grow with time", async () => {
-    const link = connect({ bytesPerMs: 250 });
-    for (let i = 0; i < 8; i++) link.sender.sendBulk("raft", Buffer.alloc(mib));
+  it.each([
+    [1, 400],
+    [2, 600],
+    [4, 1_000],
+  ])("the wait does not grow with time if %d links share it", async (count, msMax) => {
+    const uplink = { busyUntilMs: 0 };
+    const link = connect({ bytesPerMs: 250, uplink });
+    const others = Array.from({ length: count - 1 }, () => connect({ bytesPerMs: 250, uplink }));
+    for (const { sender } of [link, ...others])
+      for (let i = 0; i < 7; i++) sender.sendBulk("raft", Buffer.alloc(mib));
 
-    expect(await pingFor(30_000, link)).toBeLessThan(400);
+    expect(await pingFor(25_000, link)).toBeLessThan(msMax);
+  });
+
+  it("nor if a second link that shares it is often empty", async () => {
+    const uplink = { busyUntilMs: 0 };
+    const [link, other] = [connect({ bytesPerMs: 250, uplink }), connect({ bytesPerMs: 250, uplink })];
+    for (let i = 0; i < 7; i++) link.sender.sendBulk("raft", Buffer.alloc(mib));
+    const timer = setInterval(() => other.sender.sendBulk("raft", Buffer.alloc(128 * kib)), 1_500);
+
+    expect(await pingFor(40_000, link)).toBeLessThan(600);
+    clearInterval(timer);
   });
 
   it("the window of an earlier burst on a faster link does not last", async () => {
