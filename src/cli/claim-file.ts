@@ -48,7 +48,7 @@ export class ClaimFile {
   }
 }
 
-const temporaryPrefix = "holdfast-claim-";
+const temporaryName = /^holdfast-claim-[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/;
 /** A lease outlasts its TTL while the cluster has no leader. */
 const keptMs = 3_600_000;
 
@@ -57,7 +57,7 @@ const keptMs = 3_600_000;
  * modification time is the end of its lease, by which a later call deletes it.
  */
 export function writeTemporaryClaimFile(record: SavedClaim, leftMs: number): string | undefined {
-  const path = join(tmpdir(), temporaryPrefix + randomUUID());
+  const path = join(tmpdir(), `holdfast-claim-${randomUUID()}`);
   try {
     deleteExpiredFiles();
     write(path, record, "wx");
@@ -71,7 +71,7 @@ export function writeTemporaryClaimFile(record: SavedClaim, leftMs: number): str
 
 function deleteExpiredFiles(): void {
   try {
-    for (const name of readdirSync(tmpdir()).filter((each) => each.startsWith(temporaryPrefix))) {
+    for (const name of readdirSync(tmpdir()).filter((each) => temporaryName.test(each))) {
       const path = join(tmpdir(), name);
       const stats = lstatSync(path, { throwIfNoEntry: false });
       const isOwn = stats?.isFile() === true && stats.uid === (process.getuid?.() ?? stats.uid);

@@ -86,11 +86,12 @@ test("a temporary claim file is deleted by the first one that is written an hour
   vi.useFakeTimers({ toFake: ["Date"] });
   onTestFinished(() => void vi.unstubAllEnvs().useRealTimers());
   const hourMs = 3_600_000;
-  writeFileSync(path, "not a temporary claim file");
+  const named = join(temporary.path, "holdfast-claim-deploy");
+  new ClaimFile(named).write(record);
   const paths = [60_000, 2 * hourMs].map((leftMs) => writeTemporaryClaimFile(record, leftMs) ?? "");
   vi.setSystemTime(Date.now() + 2.5 * hourMs);
 
-  paths.push(writeTemporaryClaimFile(record, 0) ?? "", path);
+  paths.push(writeTemporaryClaimFile(record, 0) ?? "", named);
 
   expect(paths.map(existsSync)).toEqual([false, true, true, true]);
 });

@@ -13,14 +13,17 @@ import type { Acquired } from "./session.ts";
 const stepTtlMsMax = 60_000;
 
 export class StepLease {
-  readonly #parts: Pick<RunParts, "client" | "options" | "plan" | "report">;
+  readonly #parts: Pick<RunParts, "client" | "options" | "plan" | "report" | "signals">;
   readonly #acquired: Acquired;
   readonly #closed = new AbortController();
   #session: ClientSession | undefined;
   #lateOpening: "pending" | "settled" | undefined;
   #closing: Promise<void> | undefined;
 
-  constructor(parts: Pick<RunParts, "client" | "options" | "plan" | "report">, acquired: Acquired) {
+  constructor(
+    parts: Pick<RunParts, "client" | "options" | "plan" | "report" | "signals">,
+    acquired: Acquired,
+  ) {
     this.#parts = parts;
     this.#acquired = acquired;
   }
@@ -75,8 +78,10 @@ export class StepLease {
   close(hasStopped: boolean): Promise<void> {
     this.#closed.abort();
     if (!hasStopped) this.#session?.stop();
-    const { timeout } = this.#parts.options;
-    this.#closing ??= (hasStopped ? this.#session?.close(timeout) : undefined) ?? Promise.resolve();
+    const { client, signals } = this.#parts;
+    // A run that was told to stop keeps the short default, because it may be killed soon.
+    const timeoutMs = signals.lastStopSignal() === undefined ? client.timeoutMs : undefined;
+    this.#closing ??= (hasStopped ? this.#session?.close(timeoutMs) : undefined) ?? Promise.resolve();
     return this.#closing;
   }
 

@@ -53,6 +53,18 @@ describe("`release --as`", () => {
     expect(await releaseAs()).not.toHaveProperty("holdsInUse");
   });
 
+  it("a step that gets TERM during an outage exits soon", async () => {
+    const run = await startRun(world, step, { workMs: 1_000 });
+    run.machine.isPartitioned = true;
+    await world.advance(500);
+    const stoppedAtMs = world.nowMs;
+
+    run.signal("SIGTERM");
+    await world.until(run.ended);
+
+    expect(world.nowMs - stoppedAtMs).toBeLessThan(10_000);
+  });
+
   it("stops a step even if the name is used again at once", async () => {
     const run = await startRun(world, step, { stopMs: 3_000 });
 
