@@ -44,7 +44,7 @@ _GIVE_UP_SECONDS = 2.0
 _FIRST_RESPONSE_SECONDS = 2.0  # A wait limit is also a deadline, but leaves this long to reach a node.
 _SHORT_LIVED_SECONDS = 2.0
 _GRACE_SECONDS = 0.1  # For the cluster's own response to the end of the wait.
-_QUEUED_GRACE_SECONDS = 1.0  # More for a wait limit, because naming the blocking claims takes two round trips.
+_QUEUED_GRACE_SECONDS = 1.0  # More for a wait limit: naming the blocking claims takes two round trips.
 # The claim of a nested `holdfast run`, which covers only the processes inside that command.
 _SCOPED_PREFIX = "run_"
 

@@ -13,7 +13,7 @@ _PLACES_MIN, PLACES_INITIAL, _PLACES_MAX = 16, 128, 512
 _RESPONSES_PER_PLACE = 8  # This many responses add a place, whereas one sign of overload removes one.
 _GIVE_UP_VALID_SECONDS = 1.0  # How long a caller that gave up suggests that others will too.
 _OLDEST_EVERY = 8  # While the newest calls go first, the oldest gets this share, so that it cannot starve.
-# A caller that gives up is a sign of overload only if its time in flight was this many times its wait for a place.
+# Giving up is a sign of overload only if the time in flight was this many times the wait for a place.
 _FLIGHT_PER_WAIT_MIN = 4
 _RESPONSE_WEIGHT = 1 / 8  # The weight of one response time in the moving average.
 
