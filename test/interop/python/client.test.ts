@@ -115,11 +115,11 @@ with h.lock("py/b", shared=True) as shared:
     try: shared.write("x")
     except HoldfastError as error: print(error.code)
 a, b = Holdfast(as_="py job"), Holdfast(as_="py job")
-with a.lock("py/named") as one, b.lock("py/named") as two:
+with a.lock("py/shared-note") as one, b.lock("py/shared-note") as two:
     one.write("1")
     two.write("2")
     one.write("3")
-with b.lock("py/named") as two: print(two.note)
+with b.lock("py/shared-note") as two: print(two.note)
 b.release_all()
 late = other.lock("py/late").__enter__()
 other._nodes.request("DELETE", "/v1/claims/" + late._claim, session=late._session.id)
