@@ -18,13 +18,13 @@ const recoveryMsMax = 2 * deadlineMs;
 const lastingShareMin = 0.25;
 
 /** Twenty Go clients offer three times the capacity of throttled nodes. */
-export const overload: ScheduledEvent = {
-  name: "overload",
+const overloadWith = (name: string, kind: "long-lived" | "hot"): ScheduledEvent => ({
+  name,
   impact: "timeouts",
   async run({ site }) {
     const { commands, directory } = site.candidate;
     const environment = { ...credentials(site, "load.token"), ...directEndpoints(site) };
-    const [file = "", ...args] = onManyHosts([...commands.traffic, "long-lived", String(deadlineMs)]);
+    const [file = "", ...args] = onManyHosts([...commands.traffic, kind, String(deadlineMs)]);
     const child = spawn(file, args, { cwd: directory, env: environmentWith(environment) });
     const traffic = new Traffic(child);
     const unthrottle = site.quotas?.throttle();
@@ -57,7 +57,10 @@ export const overload: ScheduledEvent = {
       child.kill("SIGKILL");
     }
   },
-};
+});
+
+export const overload = overloadWith("overload", "long-lived");
+export const hotLock = overloadWith("hot-lock", "hot");
 
 /** Returns the best rate of a closed loop. */
 async function measureCapacity(traffic: Traffic): Promise<number> {

@@ -1,6 +1,7 @@
 /** The checks that need only the ledger. Each is pure, and returns its violations. */
 import {
   type Hold,
+  isCampaign,
   isOfCrowd,
   isOfTemporaryReplica,
   isOutage,
@@ -8,6 +9,7 @@ import {
   resumeMs,
   semaphoreCapacity,
   type Task,
+  ttlMs,
 } from "./ledger.ts";
 
 export function findConflicts(ledger: Ledger): readonly string[] {
@@ -53,9 +55,9 @@ export function findStaleFences(ledger: Ledger): readonly string[] {
 
 export function findLosses(ledger: Ledger): readonly string[] {
   return [...ledger.tasks.values()].flatMap((task) => {
-    const { form, ending, holds, result, instance } = task;
+    const { ending, holds, result, instance } = task;
     // A deploy asks a leader to stop.
-    const expectedFrom = instance.killed ?? (form === "elect" ? instance.stopping : undefined);
+    const expectedFrom = instance.killed ?? (isCampaign(task) ? instance.stopping : undefined);
     const signals = holds.flatMap(({ end }) => (end?.state === "signaled" ? end : []));
     const loss = [...signals, ...(result?.code === "lock-lost" ? [result] : [])].find(
       ({ line, ms }) => line < (expectedFrom?.line ?? Infinity) && !ledger.explainsLoss(ms),
@@ -88,6 +90,25 @@ export function findSlowRecoveries(ledger: Ledger): readonly string[] {
         ? []
         : `${ledger.describe(task, end)} did not resume within ${resumeMs} ms of ${name}`;
     });
+  });
+}
+
+/** After a crash, a TTL and a lock-delay, which a new leader would start again. */
+const idleKeyMsMax = 3 * ttlMs;
+
+/** Each key of `divide` soon has a worker again. The time counts from the end of the last outage. */
+export function findIdleKeys(ledger: Ledger): readonly string[] {
+  const outages = [...ledger.events.values()].filter(({ impact }) => isOutage(impact));
+  const previous = new Map<string, Hold>();
+  return ledger.holds.flatMap((hold) => {
+    const { task, begin } = hold;
+    if (task.form !== "key") return [];
+    const last = previous.get(task.name);
+    previous.set(task.name, hold);
+    const endMs = (last?.end ?? last?.task.instance.killed ?? begin).ms;
+    const outageEnds = outages.filter(({ fromMs }) => fromMs <= begin.ms).map(({ toMs }) => toMs);
+    const idleMs = begin.ms - Math.max(endMs, ...outageEnds);
+    return idleMs > idleKeyMsMax ? `${ledger.describe(task, begin)} had no worker for ${idleMs} ms` : [];
   });
 }
 
@@ -138,13 +159,15 @@ export function findErrors(ledger: Ledger): readonly string[] {
     if (result === undefined)
       return holds[0] && !instance.killed ? `${ledger.describe(task, holds[0].begin)} never returned` : [];
     const { code, detail, ms, line } = result;
+    const isStopping = line > (instance.stopping?.line ?? Infinity);
+    if (form === "key" && !isStopping)
+      return `${ledger.describe(task, result)} ended early: ${code} ${detail}`;
     if (
       ["ok", "wait-timeout", "locked", "lock-lost"].includes(code) ||
       (code === "failed" && ending === "fail")
     )
       return [];
-    const isStopping = line > (instance.stopping?.line ?? Infinity);
-    if (code === "closed" && isStopping && (holds.length === 0 || form === "elect")) return [];
+    if (code === "closed" && isStopping && (holds.length === 0 || isCampaign(task))) return [];
     if (ledger.allows("losses", ms)) return [];
     if (!["unavailable", "indeterminate"].includes(code) || !ledger.allows("timeouts", ms))
       return `${ledger.describe(task, result)}: ${code} ${detail}`;

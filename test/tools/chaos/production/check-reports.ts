@@ -1,7 +1,7 @@
 /** Compares what the cluster reports with the ledger. Each function is pure, and returns its violations. */
 import type { HistoryStatsView, HistoryView, JobsView } from "../../../../src/api/types.ts";
 import { overdueMsMax } from "../../../../src/clients/typescript/routing/try.ts";
-import { type Hold, isOfCrowd, type Ledger, type Task } from "./ledger.ts";
+import { type Hold, isInHistory, type Ledger, type Task } from "./ledger.ts";
 import { countWronglyOmitted, mayBeShort } from "./omissions.ts";
 
 /** The share of holds that reported gaps may hide. */
@@ -15,7 +15,7 @@ export function compareHistory(ledger: Ledger, pages: readonly HistoryView[]): r
   const violations =
     byFence.size < records.length ? [`${records.length - byFence.size} duplicate records`] : [];
   const missing: Hold[] = [];
-  const holds = ledger.holds.filter(({ task }) => !isOfCrowd(task));
+  const holds = ledger.holds.filter(({ task }) => isInHistory(task));
   for (const hold of holds) {
     const { task, fence, begin, end } = hold;
     const record = byFence.get(fence);
@@ -56,7 +56,7 @@ export function compareHistory(ledger: Ledger, pages: readonly HistoryView[]): r
 
 /** The totals are exact, but a call that an event disturbed may have had a grant that it never saw. */
 export function compareStatistics(ledger: Ledger, { items, gaps }: HistoryStatsView): readonly string[] {
-  const all = [...ledger.tasks.values()].filter((task) => !isOfCrowd(task));
+  const all = [...ledger.tasks.values()].filter(isInHistory);
   const violations: string[] = [];
   let [hidden, retained] = [0, 0];
   for (const name of new Set(all.map((task) => task.name))) {

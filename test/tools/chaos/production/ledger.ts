@@ -10,7 +10,8 @@ export interface Point {
   readonly ms: number;
 }
 
-export type Form = "exclusive" | "shared" | "permit" | "once" | "elect";
+/** A `key` task adds its key to the application's one call of `divide`. */
+export type Form = "exclusive" | "shared" | "permit" | "once" | "elect" | "key";
 
 export interface TaskSpec {
   readonly form: Form;
@@ -62,7 +63,7 @@ export interface Task extends TaskSpec {
   readonly id: number;
   readonly instance: Instance;
   readonly sent: Point;
-  /** Only an election can have several. */
+  /** Only a campaign can have several. */
   readonly holds: Hold[];
   result?: Point & { readonly code: string; readonly detail: string };
 }
@@ -73,7 +74,7 @@ export interface Hold {
   readonly begin: Point;
   /** The last sign of life of a command that expects to be killed. */
   working?: Point;
-  /** The state is `finished`, `failed` or `signaled`. */
+  /** The state is `finished`, `failed`, `signaled` or `moved`. */
   end?: Point & { readonly state: string; readonly detail: string };
 }
 
@@ -92,9 +93,19 @@ export const survivedMs = 11_000;
 export const resumeMs = 12_000;
 export const semaphoreCapacity = 2;
 
-/** The locks of the crowd and of temporary replicas are outside the prefix whose history is compared. */
+/** A campaign may last until the shutdown, and acquires its lock again after a loss. */
+export function isCampaign({ form }: Task): boolean {
+  return form === "elect" || form === "key";
+}
+
+/** Includes the tasks of temporary replicas. */
 export function isOfCrowd({ instance }: Task): boolean {
   return instance.token === "crowd";
+}
+
+/** The other locks are outside the prefix whose history is compared. */
+export function isInHistory(task: Task): boolean {
+  return !isOfCrowd(task) && task.form !== "key";
 }
 
 export function isOfTemporaryReplica({ instance }: Task): boolean {

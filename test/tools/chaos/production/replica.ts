@@ -2,7 +2,7 @@
 import { present } from "../../../../src/base/assert.ts";
 import { find } from "../../../interop/programs.ts";
 import { onOwnHost } from "./cpu-shares.ts";
-import type { Task, TaskSpec } from "./ledger.ts";
+import { isCampaign, type Task, type TaskSpec } from "./ledger.ts";
 import type { LedgerFile } from "./ledger-file.ts";
 import { applications, type Installation, type Language, languages } from "./releases.ts";
 import { credentials, type Site } from "./site.ts";
@@ -129,7 +129,7 @@ export class Replica {
     return task;
   }
 
-  /** Sends SIGTERM. With `isDrained`, first waits for all tasks but elections. */
+  /** Sends SIGTERM. With `isDrained`, first waits for all tasks but campaigns. */
   async stop({ isDrained }: { readonly isDrained: boolean }): Promise<void> {
     const { file, report } = this.#context;
     if (this.#process === undefined) return;
@@ -137,7 +137,7 @@ export class Replica {
     this.#process = undefined;
     if (
       isDrained &&
-      !(await within(stopLimitMs, () => tasks.every(({ form, result }) => result || form === "elect")))
+      !(await within(stopLimitMs, () => tasks.every((task) => task.result || isCampaign(task))))
     )
       report(`a call of ${id} hangs`);
     file.write({ kind: "stopping", id });

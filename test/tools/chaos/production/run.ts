@@ -100,6 +100,7 @@ export async function runProfile({
     "fencing tokens only rise": checks.findStaleFences(ledger),
     "no lock is lost, except in a long outage": checks.findLosses(ledger),
     "work resumes within seconds of a recovery": checks.findSlowRecoveries(ledger),
+    "every key soon has a worker again": checks.findIdleKeys(ledger),
     "no recorded job runs again": checks.findRepeatedJobs(ledger),
     "no unfinished job is recorded": checks.findFalseSuccesses(ledger),
     "calls fail only as far as a fault explains": checks.findErrors(ledger),

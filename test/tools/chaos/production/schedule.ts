@@ -6,7 +6,7 @@
 import { createPrng, type Prng } from "../../../../src/base/prng.ts";
 import { pause, until } from "../../../support/wait.ts";
 import { shuffled } from "../schedule.ts";
-import { brokenPolls, overload } from "./busy-leader.ts";
+import { brokenPolls, hotLock, overload } from "./busy-leader.ts";
 import type { ScheduledEvent, World } from "./events.ts";
 import { fleetStart, hungBackend } from "./fleets.ts";
 import * as incidents from "./incidents.ts";
@@ -26,6 +26,7 @@ const lanes: readonly { readonly events: readonly ScheduledEvent[]; readonly pau
       routine.replaceMember,
       incidents.flood,
       overload,
+      hotLock,
       brokenPolls,
       shortages.throttledFailover,
       shortages.memoryFull,

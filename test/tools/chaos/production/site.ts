@@ -91,7 +91,7 @@ export async function startSite(options: SiteOptions): Promise<Site> {
     admin("token", "set", name, ...grants, "--to", workspace.path(`${name}.token`));
   await Promise.all([
     ...languages.map((name) =>
-      admin("token", "set", `app.${name}`, "acquire:app/", "acquire:steps/", "--no-secret"),
+      admin("token", "set", `app.${name}`, "acquire:app/", "acquire:steps/", "acquire:parts/", "--no-secret"),
     ),
     createToken("redis", "acquire:app/"),
     createToken("zookeeper", "acquire:app/", "acquire:zk", "acquire:zk/"),

@@ -11,6 +11,7 @@ const jobs = ["app/cron/report", "app/cron/export"];
 export const alertedJob = "app/cron/backup";
 const scheduledJob = "app/cron/sync";
 const crowdSize = 60;
+const keyLocks = Array.from({ length: 8 }, (_, i) => `parts/keys/p${i}`);
 
 export class Workload {
   /** While false, some runs of the jobs fail or hang. */
@@ -59,6 +60,12 @@ export class Workload {
         name: "app/leader",
         workMs: random.between(1_000, 8_000),
       }));
+      // The Go and Java applications must also compile against the previous release, which has no `divide`.
+      if (options.client === "typescript" || options.client === "python")
+        for (const lock of keyLocks)
+          void this.#repeat(`${name} ${lock}`, 500, async () => {
+            if (!replica.isPrevious) await replica.perform({ form: "key", name: lock, workMs: 86_400_000 });
+          });
     }
     for (const name of [...jobs, alertedJob])
       void this.#repeat(name, 4_000, (random) => this.#runJob(name, random));

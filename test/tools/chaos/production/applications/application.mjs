@@ -7,6 +7,18 @@ import { createHoldfast } from "holdfast";
 const source = process.env.TOKEN_SOURCE;
 const client = createHoldfast(source ? { token: () => readFileSync(source, "utf8") } : {});
 const waitMs = 5_000;
+const workByKey = new Map();
+let division;
+
+function divide(key, work) {
+  workByKey.set(key, work);
+  division ??= client.divide(
+    "parts",
+    () => workByKey.keys(),
+    (each, term) => workByKey.get(each)(term),
+  );
+  return division;
+}
 
 function perform([id, form, name, key, workMs, maxHoldMs, ending]) {
   async function work({ fence, signal }) {
@@ -14,7 +26,8 @@ function perform([id, form, name, key, workMs, maxHoldMs, ending]) {
     let state = "failed";
     try {
       if (await sleep(Number(workMs), false, { signal }).catch(() => true)) {
-        state = `signaled ${JSON.stringify(signal.reason?.message)}`;
+        const hasMoved = form === "key" && signal.reason?.code !== "lock-lost";
+        state = hasMoved ? "moved" : `signaled ${JSON.stringify(signal.reason?.message)}`;
         return await sleep(200);
       }
       if (form === "once") await client.withLock(`steps/${name}`, () => {});
@@ -25,6 +38,7 @@ function perform([id, form, name, key, workMs, maxHoldMs, ending]) {
     }
   }
   if (form === "elect") return client.elect(name, work);
+  if (form === "key") return divide(name.split("/").at(-1), work);
   if (form === "permit") return client.semaphore(name).withPermits({ capacity: 2, waitMs }, work);
   if (form === "scheduled")
     return client.once(name, { schedule: "* * * * *", timeZone: "UTC" }, { waitMs }, work);

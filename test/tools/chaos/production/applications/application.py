@@ -13,6 +13,8 @@ from holdfast import Holdfast, HoldfastError
 
 source = os.environ.get("TOKEN_SOURCE")
 client = Holdfast(token=Path(source).read_text if source else None)
+work_by_key = {}
+dividing = threading.Lock()
 
 
 class PlannedError(Exception):
@@ -31,6 +33,12 @@ def loss_of(hold):
     return ""
 
 
+def divide(key, work):
+    work_by_key[key] = work
+    with dividing:  # The first task's call serves all keys.
+        client.divide("parts", lambda: list(work_by_key), lambda each, hold: work_by_key[each](hold))
+
+
 def perform(line):
     task, form, name, key, work_ms, max_hold_ms, ending = line.split()
 
@@ -39,7 +47,7 @@ def perform(line):
         state = "failed"
         try:
             if hold.lost.wait(int(work_ms) / 1000):
-                state = f"signaled {loss_of(hold)!r}"
+                state = "moved" if form == "key" and not loss_of(hold) else f"signaled {loss_of(hold)!r}"
                 time.sleep(0.2)
                 return
             if form == "once":
@@ -54,6 +62,8 @@ def perform(line):
     try:
         if form == "elect":
             client.elect(name, work)
+        elif form == "key":
+            divide(name.rpartition("/")[2], work)
         elif form == "once":
             client.once(name, key, work, wait=5, max_hold=int(max_hold_ms) / 1000, overdue_after=25)
         elif form == "scheduled":
