@@ -19,10 +19,13 @@ export function judge({ cell, ms, failure, electionMs = 0 }: Outcome): Result {
     return { title, verdict: failure === undefined ? "ok" : "excused", ms, detail: expectation.reason };
   const costMs = costMsOf(cell, electionMs);
   const boundMs = expectation.kind === "bounded" ? Math.max(expectation.withinMs, costMs) : undefined;
+  const election = `the election took ${electionMs} ms`;
   if (failure !== undefined && isExcusedByElection(cell, electionMs, ms ?? 0))
-    return { title, verdict: "excused", ms, detail: `the election took ${electionMs} ms` };
-  if (failure !== undefined)
-    return { title, verdict: "FAILED", ms, boundMs, detail: failure.replace(/\s+/g, " ").slice(0, 300) };
+    return { title, verdict: "excused", ms, detail: election };
+  if (failure !== undefined) {
+    const detail = failure.replace(/\s+/g, " ").slice(0, 300) + (costMs > 0 ? `; ${election}` : "");
+    return { title, verdict: "FAILED", ms, boundMs, detail };
+  }
   return { title, verdict: (ms ?? 0) > (boundMs ?? Number.POSITIVE_INFINITY) ? "slow" : "ok", ms, boundMs };
 }
 
