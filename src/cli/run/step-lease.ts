@@ -12,18 +12,17 @@ import type { Acquired } from "./session.ts";
 /** A killed step delays the next holder by this much, and a step survives an outage of at least half as long. */
 const stepTtlMsMax = 60_000;
 
+type StepParts = Pick<RunParts, "client" | "options" | "plan" | "report" | "signals">;
+
 export class StepLease {
-  readonly #parts: Pick<RunParts, "client" | "options" | "plan" | "report" | "signals">;
+  readonly #parts: StepParts;
   readonly #acquired: Acquired;
   readonly #closed = new AbortController();
   #session: ClientSession | undefined;
   #lateOpening: "pending" | "settled" | undefined;
   #closing: Promise<void> | undefined;
 
-  constructor(
-    parts: Pick<RunParts, "client" | "options" | "plan" | "report" | "signals">,
-    acquired: Acquired,
-  ) {
+  constructor(parts: StepParts, acquired: Acquired) {
     this.#parts = parts;
     this.#acquired = acquired;
   }
