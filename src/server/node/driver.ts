@@ -627,7 +627,7 @@ class Driver implements NodeDriver {
       attachments: this.#attachments,
       knownVersion: this.#knownVersion,
       logFullness: () => this.#logFullness(),
-      isQuorumFull: () => this.#health.isQuorumFull(),
+      isFollowerFull: () => this.#health.isFollowerFull(),
       isSnapshotCurrent: () => this.#snapshots.isCurrent,
       requestTurn: () => this.#requestTurn(),
       notLeadingNow: () => this.#notLeadingNow(),

@@ -57,8 +57,6 @@ export class HealthMonitor {
   #blockedTicks = 0;
   /** This node's problems as of its last report. */
   #reported: readonly MemberProblem[] = [];
-  /** When this node, as the leader, last found each follower silent while a voter was full. */
-  readonly #silentAtTick = new Map<MemberId, number>();
   readonly #reports = new Map<
     MemberId,
     { readonly problems: readonly MemberProblem[]; readonly atTick: number }
@@ -112,7 +110,6 @@ export class HealthMonitor {
     const { config, raft, host, isLogBlocked } = this.#deps;
     this.disk.tick();
     this.#blockedTicks = isLogBlocked() ? this.#blockedTicks + 1 : 0;
-    this.#recordSilence();
     if (this.#ticks % config.heartbeatTicks === 0)
       this.lapses.check(this.#ticks, host.peers(), raft.followers());
     if (++this.#ticks % config.electionTicks === 0) {
@@ -126,32 +123,10 @@ export class HealthMonitor {
     }
   }
 
-  /**
-   * Returns true if a voter's memory is full, and the responding voters with room are no quorum. A leader that is full
-   * itself needs no such limit, because its own budget applies.
-   */
-  isQuorumFull(): boolean {
-    const { config, raft } = this.#deps;
-    if (!this.#isAnyVoterFull() || this.#isFull(config.self)) return false;
-    const followers = raft.followers();
-    // A restarted member reports nothing at first, and then that it is behind, until it has rebuilt its state.
-    const hasRoom = (voter: MemberId): boolean =>
-      followers.some(({ member, silentTicks }) => member === voter && silentTicks !== undefined) &&
-      this.#ticks - (this.#silentAtTick.get(voter) ?? -Infinity) > 2 * config.electionTicks &&
-      !this.reportedBy(voter).includes("behind") &&
-      !this.#isFull(voter);
-    return !isQuorum(this.#configuration, (voter) => voter === config.self || hasRoom(voter));
-  }
-
-  #recordSilence(): void {
-    const { config, raft } = this.#deps;
-    if (!this.#isAnyVoterFull()) return;
-    for (const { member, silentTicks = 0 } of raft.followers())
-      if (silentTicks > config.electionTicks) this.#silentAtTick.set(member, this.#ticks);
-  }
-
-  #isAnyVoterFull(): boolean {
-    return this.#reports.size > 0 && votersOf(this.#configuration).some((voter) => this.#isFull(voter));
+  /** A leader that is full itself needs no follower's limit, because its own budget applies. */
+  isFollowerFull(): boolean {
+    if (this.#reports.size === 0 || this.#isFull(this.#deps.config.self)) return false;
+    return votersOf(this.#configuration).some((voter) => this.#isFull(voter));
   }
 
   #isFull(member: MemberId): boolean {

@@ -37,12 +37,12 @@ import { RoundTrips } from "./round-trips.ts";
 import {
   addedTextLength,
   exceedsBudget,
-  exceedsQuorumBudget,
+  exceedsFollowerBudget,
   exceedsTextLimit,
+  type FollowerBudget,
+  followerBudgetOf,
   forgetProposals,
   type PendingLoad,
-  type QuorumBudget,
-  quorumBudgetOf,
 } from "./state-budget.ts";
 import { UndeliveredGrants } from "./undelivered-grants.ts";
 import { WaitAdmission } from "./wait-admission.ts";
@@ -57,7 +57,7 @@ export interface LeaderTermDeps {
   /** The newest lock machine version that this node can apply. */
   readonly knownVersion: number;
   logFullness(): LogFullness;
-  isQuorumFull(): boolean;
+  isFollowerFull(): boolean;
   /** Returns true if the latest snapshot covers every applied entry. */
   isSnapshotCurrent(): boolean;
   requestTurn(): void;
@@ -127,7 +127,7 @@ export class LeaderTerm {
   #fenceFloor: "due" | "deferred" | "proposed" = "due";
   #pendingForgets = 0;
   #forgetCheckAt = 0;
-  #quorumBudget: QuorumBudget | undefined;
+  #followerBudget: FollowerBudget | undefined;
 
   /**
    * Must be called after Raft has reported that this member is the leader, because cluster time starts
@@ -222,10 +222,10 @@ export class LeaderTerm {
     )
       return reply({ kind: "overloaded", reason: "notes" });
     const pending = this.#pendingLoad();
-    const quorumBudget = this.#updateQuorumBudget();
+    const followerBudget = this.#updateFollowerBudget();
     if (
       exceedsBudget(this.#state, proposal, pending, this.#options.limits.stateBytes) ||
-      (quorumBudget !== undefined && exceedsQuorumBudget(this.#state, proposal, pending, quorumBudget))
+      (followerBudget !== undefined && exceedsFollowerBudget(this.#state, proposal, pending, followerBudget))
     )
       return reply({ kind: "overloaded", reason: "claims" });
     const extraBytes = commandExtraBytes(proposal);
@@ -252,10 +252,11 @@ export class LeaderTerm {
     };
   }
 
-  #updateQuorumBudget(): QuorumBudget | undefined {
-    if (this.#deps.isQuorumFull()) this.#quorumBudget ??= quorumBudgetOf(this.#state, this.#pendingLoad());
-    else this.#quorumBudget = undefined;
-    return this.#quorumBudget;
+  #updateFollowerBudget(): FollowerBudget | undefined {
+    if (this.#deps.isFollowerFull())
+      this.#followerBudget ??= followerBudgetOf(this.#state, this.#pendingLoad());
+    else this.#followerBudget = undefined;
+    return this.#followerBudget;
   }
 
   /** Queues a renewal. It is proposed on the next tick, or earlier together with any other entry. */
@@ -392,7 +393,7 @@ export class LeaderTerm {
     const proposals = forgetProposals(
       this.#state,
       this.#options.limits.stateBytes,
-      this.#updateQuorumBudget(),
+      this.#updateFollowerBudget(),
     );
     if (proposals.length === 0) {
       this.#forgetCheckAt = now + forgetRecheckMs;

@@ -32,14 +32,14 @@ export interface PendingLoad {
   readonly extraBytes: number;
 }
 
-/** Members report that they are full, not their budgets. The state's size when a quorum ran out stands in for those. */
-export interface QuorumBudget {
+/** Members report that they are full, not their budgets. The state's size when a follower ran out stands in for its own. */
+export interface FollowerBudget {
   readonly bytes: number;
   readonly noteBytes: number;
 }
 
-/** How far all small realms together may exceed a quorum's budget. New notes get as much again. */
-const quorumReserveShare = 1 / 10;
+/** How far all small realms together may exceed a follower's budget. New notes get as much again. */
+const followerReserveShare = 1 / 10;
 /** Releasing frees no retained record, so if those could take the whole budget, no claim would ever fit again. */
 const retainedShareMax = 1 / 2;
 /** An access token may use this much of what all other realms leave, so even several leaks leave some room. */
@@ -77,10 +77,10 @@ function freeFormBytes({ remembered }: ReadableState): number {
  * Returns how much memory the claims with free-form IDs may keep. Only they can reject their delayed duplicates, so
  * they get all that is free, and live records displace only the part that `usedBytes` does not count.
  */
-function freeFormBytesMax(state: ReadableState, budgetBytes: number, isQuorumFull = false): number {
+function freeFormBytesMax(state: ReadableState, budgetBytes: number, isFollowerFull = false): number {
   if (oldRulesOf(state).keepsFreeFormClaims) return Infinity;
   const numberedBytes = Math.min(state.remembered.numberedBytes, reclaimableShareMin * budgetBytes);
-  const freeBytes = isQuorumFull ? 0 : budgetBytes - liveBytes(state) - numberedBytes;
+  const freeBytes = isFollowerFull ? 0 : budgetBytes - liveBytes(state) - numberedBytes;
   const otherBytes = keptBytes(state) - freeFormBytes(state);
   const keptBytesMax = Math.max(freeBytes, retainedShareMax * budgetBytes);
   return Math.max(keptBytesMax - otherBytes, freeFormShareMin * budgetBytes);
@@ -118,16 +118,16 @@ function bytesOf({ count, textLength, extraBytes }: PendingLoad): number {
   return count * recordBytes.unpackedClaim + 2 * textLength + extraBytes;
 }
 
-export function quorumBudgetOf(state: ReadableState, pending: PendingLoad): QuorumBudget {
+export function followerBudgetOf(state: ReadableState, pending: PendingLoad): FollowerBudget {
   return { bytes: usedBytes(state, Infinity) + bytesOf(pending), noteBytes: state.noteBytes };
 }
 
-/** While a quorum is full, only small realms may add records. */
-export function exceedsQuorumBudget(
+/** While a follower is full, only small realms may add records. */
+export function exceedsFollowerBudget(
   state: ReadableState,
   proposal: Proposal,
   pending: PendingLoad,
-  budget: QuorumBudget,
+  budget: FollowerBudget,
 ): boolean {
   const isNote = addsNote(state, proposal);
   if (!isNote && !addsRecords(state, proposal)) return false;
@@ -135,7 +135,7 @@ export function exceedsQuorumBudget(
   const excess = isNote
     ? state.noteBytes - budget.noteBytes
     : liveBytes(state) + budget.noteBytes - budget.bytes;
-  return own >= smallShareMax * budget.bytes || excess >= quorumReserveShare * budget.bytes;
+  return own >= smallShareMax * budget.bytes || excess >= followerReserveShare * budget.bytes;
 }
 
 /** A reservation creates the note, so the record that follows adds none. */
@@ -177,12 +177,12 @@ function shareOf({ tokens }: ReadableState, realm: string): number {
 export function forgetProposals(
   state: ReadableState,
   ownBytes: number,
-  quorumBudget?: QuorumBudget,
+  followerBudget?: FollowerBudget,
 ): readonly Proposal[] {
   const { settings, remembered } = state;
   if (settings === undefined) return [];
   if (remembered.weight > settings.rememberedClaims) return [{ kind: "forget-claims", count: 0 }];
-  const budgetBytes = Math.min(ownBytes, quorumBudget?.bytes ?? Infinity);
+  const budgetBytes = Math.min(ownBytes, followerBudget?.bytes ?? Infinity);
   const { numberedBytes, numberedSize, size } = remembered;
   const freeBytes = budgetBytes - liveBytes(state) - keptBytes(state);
   const numbered = excessOf(
@@ -190,7 +190,7 @@ export function forgetProposals(
     numberedBytes,
     Math.max(freeBytes, reclaimableShareMin * budgetBytes),
   );
-  const bytesMax = freeFormBytesMax(state, budgetBytes, quorumBudget !== undefined);
+  const bytesMax = freeFormBytesMax(state, budgetBytes, followerBudget !== undefined);
   const freeForm = excessOf(size - numberedSize, freeFormBytes(state), bytesMax);
   // A claim with a barrier stays. An entry that forgot nothing would be proposed again and again.
   if (oldestForgettable(state, Math.min(numbered, 1), Math.min(freeForm, 1)).length === 0) return [];

@@ -5,9 +5,9 @@ import { newestVersion } from "../../../src/core/locks/machine.ts";
 import {
   exceedsBudget,
   exceedsTextLimit,
+  followerBudgetOf,
   forgetProposals,
   fullnessOf,
-  quorumBudgetOf,
   usedBytes,
 } from "../../../src/server/node/state-budget.ts";
 import { TestMachine } from "../../core/locks/test-machine.ts";
@@ -183,8 +183,8 @@ describe("ended claims with free-form IDs", () => {
     const [equal, smaller] = [withFreeForm(1.1), withFreeForm(1.3)];
     expect([equal, smaller].map(({ state }) => fullnessOf(state, limits) >= 0.85)).toEqual([false, true]);
 
-    const quorumBudget = quorumBudgetOf(smaller.state, { count: 0, textLength: 0, extraBytes: 0 });
-    for (const proposal of forgetProposals(smaller.state, 100 * budget, quorumBudget)) smaller.do(proposal);
+    const followerBudget = followerBudgetOf(smaller.state, { count: 0, textLength: 0, extraBytes: 0 });
+    for (const proposal of forgetProposals(smaller.state, 100 * budget, followerBudget)) smaller.do(proposal);
 
     expect(fullnessOf(smaller.state, limits)).toBeLessThan(0.85);
   });

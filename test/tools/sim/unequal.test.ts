@@ -113,9 +113,9 @@ describe.each([
   ["small", 0],
   ["large", 2],
 ])("a leak that starts under a %s leader", (_, leader) => {
-  it("stops at the budget of a small majority, until one of them gets more memory", () => {
+  it("stops at the budget of a small majority, until both of them get more memory", () => {
     const growing = { stateBytes: small };
-    const cluster = new UnequalCluster([growing, ...budgets(small, large)], leader);
+    const cluster = new UnequalCluster([growing, growing, ...budgets(large)], leader);
     const { leak } = cluster.caller("leaky");
     leak();
 
@@ -128,19 +128,24 @@ describe.each([
     growing.stateBytes = large;
     cluster.world.crash(cluster.member(0), 1_000);
     cluster.advance(3_000);
+    expect(leak()).toBe(503);
+    cluster.world.crash(cluster.member(1), 1_000);
+    cluster.advance(3_000);
     expect(leak()).toBe(200);
   });
 
-  it("outgrows one small member only while the quorum does not need it", () => {
+  it("outgrows one small member only while that is down", () => {
     const cluster = new UnequalCluster(budgets(small, large, large), leader);
     const { leak } = cluster.caller("leaky");
     leak();
-    expect(leak()).toBe(200);
-
-    cluster.world.crash(cluster.leader, 1e9);
-
-    expect(leak()).toBe(503);
+    expect([leak(), leak()]).toEqual([503, 503]);
+    expect(cluster.size).toBeLessThan(1.2);
     expect(cluster.caller("other").runJob("job")).toEqual(succeeded);
+
+    cluster.world.crash(cluster.member(0), 1e9);
+    cluster.advance(10_000);
+
+    expect(leak()).toBe(200);
   });
 });
 
