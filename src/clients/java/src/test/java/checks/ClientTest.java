@@ -50,6 +50,13 @@ public final class ClientTest extends WithCluster {
   private static final ThreadLocal<String> CONTEXT = new ThreadLocal<>();
 
   @Test
+  public void withLockRejectsOnlyAStageThatIsUnfinished() throws Exception {
+    LockRequest request = LockRequest.of(uniqueName());
+    expectThrows(IllegalArgumentException.class, () -> client.withLock(request, hold -> new CompletableFuture<>()));
+    expect(true, client.withLock(request, hold -> CompletableFuture.completedFuture(true)).get());
+  }
+
+  @Test
   public void aForkJoinWorkerThatWaitsForALockRunsNoOtherTaskMeanwhile() throws Exception {
     ForkJoinPool pool = new ForkJoinPool(1);
     Lock lock = client.getLock(uniqueName());

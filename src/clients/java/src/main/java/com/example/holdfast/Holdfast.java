@@ -112,6 +112,7 @@ public final class Holdfast implements AutoCloseable {
    * @throws InterruptedException if the thread is interrupted
    * @throws DeadlockException if the wait could never succeed
    * @throws LockLostException if the hold was lost, even though the work succeeded or was interrupted by the loss
+   * @throws IllegalArgumentException if the work returns an unfinished {@link CompletionStage}
    */
   public <T, E extends Exception> T withLock(LockRequest request, Work<T, E> work) throws E, InterruptedException {
     return runUnderHold(request, Map.of(), (hold, run) -> run.run(work));

@@ -1,6 +1,7 @@
 package com.example.holdfast;
 
 import java.util.Map;
+import java.util.concurrent.CompletionStage;
 
 /** One run of a function under a hold: decides its outcome. Not for the loop. */
 final class WorkRun {
@@ -47,13 +48,21 @@ final class WorkRun {
   /** Runs work that is not a run-once job, and may be a monitored one. */
   <T, E extends Exception> T run(Work<T, E> work) throws E, InterruptedException {
     if (hold.request.overdueAfterMs == 0) {
-      return work.run(hold);
+      return checkFinished(work.run(hold));
     }
     attempt.startMonitored();
     checkMayStart();
-    T result = work.run(hold);
+    T result = checkFinished(work.run(hold));
     if (Thread.currentThread().isInterrupted()) {
       phase = Phase.CANCELED;
+    }
+    return result;
+  }
+
+  private static <T> T checkFinished(T result) {
+    if (result instanceof CompletionStage && !((CompletionStage<?>) result).toCompletableFuture().isDone()) {
+      throw new IllegalArgumentException(
+          "The work returned an unfinished stage, which continues without the lock. Use withLockAsync.");
     }
     return result;
   }
