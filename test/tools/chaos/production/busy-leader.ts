@@ -34,7 +34,9 @@ const overloadWith = (name: string, kind: "long-lived" | "hot"): ScheduledEvent 
       await offer(traffic, 3 * capacity);
       const rates = windowRatesOf(traffic.reports, fromMs, fromMs + loadMs).map(Math.round);
       // Only the calls that are offered after the first deadline compete with calls that have given up.
-      const lasting = rateOf(traffic.reports, fromMs + 1.5 * deadlineMs, fromMs + loadMs);
+      // A hot lock's queue then needs another deadline to get rid of them.
+      const lastingFromMs = fromMs + (kind === "hot" ? 2 : 1.5) * deadlineMs;
+      const lasting = rateOf(traffic.reports, lastingFromMs, fromMs + loadMs);
       const hasRecovered = await within(recoveryMsMax, () => {
         traffic.send("probe", 1);
         return traffic.latest().probed > 0;
@@ -55,6 +57,9 @@ const overloadWith = (name: string, kind: "long-lived" | "hot"): ScheduledEvent 
     } finally {
       unthrottle?.();
       child.kill("SIGKILL");
+      // The killed clients' claims would block the lock if this event came again.
+      if (kind === "hot")
+        await site.admin("session", "kill", "--of-token", "load", "--reason", name, "--holder-is-gone");
     }
   },
 });
