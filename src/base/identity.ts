@@ -51,7 +51,7 @@ export interface Identity {
   readonly restoreWaitMs?: number | undefined;
 }
 
-/** The default TTL of a scheduled run, which outlasts a restart of the whole cluster. No client's default is longer. */
+/** The default TTL of a scheduled run, which outlasts a restart of the whole cluster. No renewed lease has a longer default. */
 export const scheduledTtlMs = 120_000;
 /** Outlasts that lease and the default lock-delay. */
 export const restoreWaitMsMin = scheduledTtlMs + 5_000;

@@ -130,7 +130,7 @@ export function formatRestoreWarnings({ backup, seed }: Restorable, { tokens }: 
     `This creates a new cluster: ${countSessions(state)} ${countSessions(state) === 1 ? "session" : "sessions"} will end, and fencing tokens resume far above the old ones.`,
     seed.waitMs === 0
       ? "It grants locks as soon as it starts, because of --holders-are-gone."
-      : `Once all members have started, it waits ${age(seed.waitMs)} for the old cluster's leases to end. Stop any client that took a lease with a longer TTL after the backup.`,
+      : `Once all members have started, it waits ${age(seed.waitMs)} for the old cluster's leases to end. Stop any client that took a lease with a longer TTL after the backup, such as OpenTofu or the edit hook.`,
   ];
   if (state.tokens.size === 0) return lines.join("\n");
   const advice =
