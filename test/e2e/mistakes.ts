@@ -750,8 +750,8 @@ const serving: readonly Mistake[] = [
       "Request fewer permits with --permits, or raise the capacity with `holdfast semaphore set NAME --capacity N`.",
   },
   {
-    mistake: "a --capacity that differs from the semaphore's",
-    args: ["acquire", "three", "--permits", "1", "--capacity", "4", "-n", "--ttl", "1m"],
+    mistake: "--slots with a --capacity below the semaphore's",
+    args: ["acquire", "three", "--slots", "1", "--capacity", "2", "-n", "--ttl", "1m"],
     code: 1,
     wrong: "has capacity 3",
     where: "three",
