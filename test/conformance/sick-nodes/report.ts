@@ -23,7 +23,7 @@ export function judge({ cell, ms, failure, electionMs = 0 }: Outcome): Result {
   if (failure !== undefined && isExcusedByElection(cell, electionMs, ms ?? 0))
     return { title, verdict: "excused", ms, detail: election };
   if (failure !== undefined) {
-    const detail = failure.replace(/\s+/g, " ").slice(0, 300) + (costMs > 0 ? `; ${election}` : "");
+    const detail = `${failure.replace(/\s+/g, " ").slice(0, 300)}; ${election}`;
     return { title, verdict: "FAILED", ms, boundMs, detail };
   }
   return { title, verdict: (ms ?? 0) > (boundMs ?? Number.POSITIVE_INFINITY) ? "slow" : "ok", ms, boundMs };
