@@ -12,6 +12,7 @@ import type { TransportRejection } from "../../../src/server/transport/contract.
 import { type Hello, protocolMax, protocolMin } from "../../../src/server/transport/hello.ts";
 import type { TcpTransportOptions } from "../../../src/server/transport/options.ts";
 import { createTcpTransport, type TcpTransport } from "../../../src/server/transport/tcp-transport.ts";
+import { freePorts } from "../../support/ports.ts";
 
 export const incarnationOf = (name: string, digit = "a"): string =>
   Buffer.from(name).toString("hex").padEnd(32, digit).slice(0, 32);
@@ -94,15 +95,10 @@ export function helloOf(identity: Identity, more: Partial<Hello> = {}): Hello {
   };
 }
 
-/**
- * Returns addresses whose ports were free a moment ago. To get distinct ports, the function binds all of them
- * at once before releasing them.
- */
+/** No concurrent test can get these ports, so a dial is refused while their member is down. */
 export async function freeAddresses(names: readonly string[]): Promise<MemberAddress[]> {
-  const servers = await Promise.all(names.map(() => listenOn(0)));
-  const addresses = names.map((id, i) => ({ id, host: "127.0.0.1", port: portOf(servers[i] as Server) }));
-  await Promise.all(servers.map((server) => new Promise((resolve) => server.close(resolve))));
-  return addresses;
+  const ports = await freePorts(names.length);
+  return names.map((id, i) => ({ id, host: "127.0.0.1", port: ports[i] as number }));
 }
 
 export function listenOn(port: number, onSocket?: (socket: Socket) => void): Promise<Server> {

@@ -1,6 +1,6 @@
 import { connect, type Socket } from "node:net";
 import { Duplex } from "node:stream";
-import { afterEach, describe, expect, it } from "vitest";
+import { afterEach, describe, expect, it, vi } from "vitest";
 import { encodeFrame, FrameDecoder } from "../../../src/core/codec/frame.ts";
 import {
   bootstrapDigest,
@@ -282,7 +282,7 @@ describe("a leader is reported as lost", () => {
     const polite = await startFakeMember(members, "n2");
     await until(() => isConnected(n1, "n2"));
 
-    polite.sockets[0]?.write(encodeFrame([Uint8Array.of(5)]));
+    polite.sockets.at(-1)?.write(encodeFrame([Uint8Array.of(5)]));
     await until(() => n1.lost.length > 0);
 
     expect(n1.lost).toEqual([polite.member]);
@@ -312,7 +312,7 @@ describe("a leader is reported as lost", () => {
     const [address] = members;
     const second = await dialAs(members, "n2", "n1", { bootId: "second" }, address as MemberAddress);
     await until(() => n1.lost.length > 0);
-    await until(() => silent.sockets[0]?.readableEnded === true);
+    await until(() => silent.sockets.some(({ readableEnded }) => readableEnded));
 
     expect(n1.lost[0]).toBe(silent.member);
     expect(n1.notices.join()).not.toContain("duplicate");
@@ -682,8 +682,9 @@ describe("membership changes over TCP", () => {
     n1.transport.setMembers(membersAt(8, ids.n1, ids.n2));
 
     // Drop n1's outbound connection. The inbound one stays open.
-    n2.sockets[0]?.destroy();
-    await until(() => n2.sockets.length === 2 && isConnected(n1, "n2"));
+    const dials = n2.sockets.length;
+    n2.sockets.at(-1)?.destroy();
+    await until(() => n2.sockets.length > dials && isConnected(n1, "n2"));
 
     expect(calling.destroyed).toBe(false);
     n2.kill();
@@ -750,14 +751,15 @@ describe("a rejection by peers", () => {
 
   it("stops a node whose copied directory is older than the state that the original last reported", async () => {
     const members = await freeAddresses(names);
-    let step = 50;
+    const step = vi.fn(() => 50);
     const n1 = await startMember(founded("n1"), members);
-    const n2 = await startMember(founded("n2"), members, { step: () => step });
+    const n2 = await startMember(founded("n2"), members, { step });
     await until(() => isConnected(n1, "n2") && isConnected(n2, "n1"));
-    step = 900;
-    // Members report their step every two seconds.
-    await new Promise((resolve) => setTimeout(resolve, 3_000));
+    step.mockClear().mockReturnValue(900);
+    // Each ping reports the step.
+    await until(() => step.mock.calls.length > 0);
     await n2.transport.close();
+    await until(() => n1.lost.length > 0);
 
     const older = await startMember(founded("n2"), members, { step: () => 60, bootId: "older" });
     await until(() => older.refusals.length > 0);

@@ -28,13 +28,17 @@ async function sessionWithEndedHolds(count: number): Promise<string> {
   const sessionId = await server.openSession({ ttlMs: 600_000 });
   for (let from = 0; from < count; from += 250) {
     const numbers = Array.from({ length: Math.min(250, count - from) }, (_, i) => from + i);
-    const claims = numbers.map((i) => ({
+    let claims = numbers.map((i) => ({
       op: "acquire",
       sessionId,
       lock: `${sessionId}/${i}`,
       maxHoldMs: 1,
     }));
-    await batch(claims);
+    // On a slow disk, the leader sheds some of them.
+    while (claims.length > 0) {
+      const results = await batch(claims);
+      claims = claims.filter((_, i) => results[i]?.body["code"] === "overloaded");
+    }
   }
   await until(() => server.node.staleView().state.heldCount === 0);
   return sessionId;
