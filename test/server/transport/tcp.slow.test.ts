@@ -904,7 +904,7 @@ async function startFakeMember(
           state.hasResponded = true;
         }
         if (payload[0] === 3 && respondsToPings)
-          socket.write(encodeFrame([Uint8Array.of(4), payload.subarray(1)]));
+          socket.write(encodeFrame([Uint8Array.of(4), payload.subarray(1, 5)]));
       }
     });
   });
