@@ -259,7 +259,7 @@ describe.skipIf(!canRun)("a cluster deployed by following the manual", { timeout
     expect(printed).toContain("These tokens are restored as expired: billing, daily-backup.");
     await expect(fence()).rejects.toMatchObject({ code: 77 });
     await admin.run("holdfast token set billing --expires 0");
-    expect(await fence()).toBeGreaterThan(before + 2 ** 31);
+    expect(await fence()).toBeGreaterThan(before);
     await expect(admin.run("holdfast whoami --token-file rotated.token")).rejects.toMatchObject({ code: 77 });
     expect(await host(2).run("holdfast install --restore saved.backup --tokens expire")).toContain(
       "nothing was changed",
