@@ -303,7 +303,7 @@ function inequalityOf(seed: number, { members, joiners, logBytes, faults }: Plan
     ...(differsInMemory && { stateBytes: i === 0 ? 15_000 : random.pick([stateBytes, 1 << 30]) }),
   }));
   if (!differsInMemory) return { traits };
-  // The first member is too small for the workload, so all others must recover for the cluster to have room.
+  // The first member is too small for the workload, so all others must recover for the cluster to have a leader with room.
   const transient = faults.filter((kind) => !["wipe", "bit-rot", "sync-error"].includes(kind));
   return { ...workload, traits, joiners: 0, staysBroken: false, faults: transient };
 }
