@@ -67,7 +67,7 @@ async function untilResolved(): Promise<void> {
 }
 
 it("a failed job", async () => {
-  const job = "run cron/backup --schedule @daily --keep-stderr -- ls";
+  const job = "run cron/backup --schedule @daily --time-zone UTC --keep-stderr -- ls";
   await cli(`${job} /no-such-directory`);
 
   const advice = await diagnose(
