@@ -76,7 +76,7 @@ it("a failed job", async () => {
     /failed with exit code.*no-such-directory/,
   );
 
-  expect(advice).toContain("Fix the cause, then start the job's command again.");
+  expect(advice).toContain("Fix the cause, then start the job again");
   await cli(job);
   await untilResolved();
 });
