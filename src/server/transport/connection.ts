@@ -90,6 +90,7 @@ export class PeerConnection {
   /** True once the peer has pinged an open connection, which proves that it has accepted this node. */
   #isConfirmed = false;
   #isClosed = false;
+  #isRejected = false;
   #openedAtMs = 0;
   #lastFrameAtMs = performance.now();
 
@@ -125,6 +126,11 @@ export class PeerConnection {
       return this.#link.destroy(`it presented the certificate of ${verification.name}`);
     this.#proven = verification;
     this.#begin();
+  }
+
+  /** True if either side rejected the other, or the connection closed with a protocol or certificate error. */
+  get isRejected(): boolean {
+    return this.#isRejected;
   }
 
   /** The expiration time of the peer's certificate. */
@@ -236,6 +242,7 @@ export class PeerConnection {
         if (this.direction === "in" || this.#isOpen) return this.#link.destroy("unexpected rejection frame");
         const rejection = this.#decode(() => decodeRejection(body));
         if (rejection === undefined) return;
+        this.#isRejected = true;
         this.#owner.rejectedBy(this, rejection);
         return this.destroy();
       }
@@ -306,6 +313,7 @@ export class PeerConnection {
 
   /** Sends the rejection to the peer and closes the connection. */
   reject(rejection: TransportRejection): void {
+    this.#isRejected = true;
     this.#owner.rejecting(this, rejection);
     void this.#link.finish("refused", encodeRejection(rejection));
   }
@@ -324,6 +332,7 @@ export class PeerConnection {
   #handleClosed(error: string | undefined): void {
     this.#isClosed = true;
     this.#isOpen = false;
+    this.#isRejected ||= error !== undefined;
     clearTimeout(this.#handshakeTimer);
     for (const settle of this.#onClosed.splice(0)) settle();
     this.#owner.closed(this, error);

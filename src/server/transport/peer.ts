@@ -36,6 +36,11 @@ export interface PeerTiming {
 }
 
 const backoffMsMin = 10;
+/**
+ * Raises the maximum delay after a rejected handshake. A rejection usually lasts until an operator acts, and each
+ * attempt costs both nodes a TLS handshake. If the peer restarts, its own dial ends the backoff.
+ */
+const rejectedBackoffFactor = 8;
 /** If a connection lasted at least this long, the next dial starts without backoff. */
 const stableMs = 100;
 
@@ -211,7 +216,7 @@ export class Peer {
       if (this.#attempt?.connection !== connection) return;
       this.#attempt = undefined;
       this.#next += 1;
-      this.#backOff();
+      this.#backOff(this.#timing.backoffMsMax * (connection.isRejected ? rejectedBackoffFactor : 1));
       return;
     }
     this.#closes += 1;
@@ -271,9 +276,9 @@ export class Peer {
     this.#backOff();
   }
 
-  #backOff(): void {
+  #backOff(msMax = this.#timing.backoffMsMax): void {
     if (this.#stopped || this.#attempt !== undefined) return;
-    const backoffMs = Math.min(this.#timing.backoffMsMax, backoffMsMin * 2 ** this.#failures);
+    const backoffMs = Math.min(msMax, backoffMsMin * 2 ** this.#failures);
     this.#failures = Math.min(this.#failures + 1, 16);
     clearTimeout(this.#retry);
     this.#retry = setTimeout(() => this.dial(), backoffMs * (0.5 + this.#owner.random() / 2));

@@ -91,21 +91,32 @@ describe("a connection during its handshake", () => {
   it.each([rejection, Uint8Array.of(1)])(
     "closes on a rejection, and reports a well-formed one (%#)",
     async (body) => {
-      const { owner, receive, errors } = start("out");
+      const { connection, owner, receive, errors } = start("out");
 
       await receive("refused", body);
 
       expect(errors()).toHaveLength(1);
+      expect(connection.isRejected).toBe(true);
       expect(owner.rejectedBy).toHaveBeenCalledTimes(body === rejection ? 1 : 0);
     },
   );
 
+  it("is not rejected if it merely closes", async () => {
+    const { connection, socket, errors } = start("out");
+
+    socket.destroy();
+    await turn();
+
+    expect([errors(), connection.isRejected]).toEqual([[undefined], false]);
+  });
+
   it("rejects a peer with no protocol version in common", async () => {
-    const { owner, frames, receive } = start("in");
+    const { connection, owner, frames, receive } = start("in");
 
     await receive("hello", encodeHello({ ...helloFrom("n2"), protocolMin: 98, protocolMax: 99 }));
 
     expect([frames, owner.rejecting.mock.lastCall?.[1].code]).toEqual([["refused"], "protocol"]);
+    expect(connection.isRejected).toBe(true);
     expect(owner.admit).not.toHaveBeenCalled();
   });
 

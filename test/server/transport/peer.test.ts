@@ -223,6 +223,30 @@ describe("dialing a peer", () => {
     expect(pauses).toEqual([10, 20, 40, 80, 160, 250, 250, 250, 250, 250]);
   });
 
+  it.each([
+    { isRejected: true, backoffMs: 2000 },
+    { isRejected: false, backoffMs: 250 },
+  ])("backs off for $backoffMs ms after failed handshakes with isRejected $isRejected", (handshake) => {
+    const failHandshake = () => {
+      last().socket.emit("connect");
+      peer.closed(Object.assign(last().connection as PeerConnection, { isRejected: handshake.isRejected }));
+    };
+    for (let i = 0; i < 10; i++) {
+      failHandshake();
+      vi.advanceTimersToNextTimer();
+    }
+    failHandshake();
+
+    vi.advanceTimersByTime(handshake.backoffMs - 1);
+    expect(dials).toHaveLength(11);
+    vi.advanceTimersByTime(1);
+    expect(dials).toHaveLength(12);
+
+    failHandshake();
+    peer.opened(connection("in"));
+    expect(dials).toHaveLength(13);
+  });
+
   it("is retried without backoff when a stable connection drops, the peer dials in, or a probe is requested", () => {
     peer.dial();
     peer.closed(establish(last()));
