@@ -9,7 +9,8 @@ import { join } from "node:path";
 import { promisify } from "node:util";
 import { present, unreachable } from "../../../src/base/assert.ts";
 import { ClusterNode, eventually } from "../../support/cluster.ts";
-import { freePorts, isListening } from "../../support/ports.ts";
+import { freePorts } from "../../support/ports.ts";
+import { pause } from "../../support/wait.ts";
 import { Network } from "../../tools/chaos/network.ts";
 import { canReplaceHosts } from "../host-names.ts";
 import { DirectOperator } from "./direct-operator.ts";
@@ -32,6 +33,9 @@ interface View {
 
 /** The name of the whole cluster, which the nodes accept and their certificates cover. */
 export const serviceName = "holdfast.test";
+
+/** A node's first second takes a whole core, which it would not share with the clients in production. */
+const startupMs = 1_000;
 
 const sickIds = { "the leader": ["n1"], "its follower": ["n2"], "two of five": ["n2", "n1"] };
 
@@ -146,7 +150,8 @@ export class SickCluster {
       case "not joined":
         await node.kill();
         this.#startNode(member, `${id}-empty`);
-        return this.#until(member, "listen", () => isListening(member));
+        await this.#until(member, "respond", async () => (await this.#readinessOf(member)) !== undefined);
+        return pause(startupMs);
       default:
         return unreachable(fault);
     }
@@ -200,11 +205,13 @@ export class SickCluster {
 
   async #startNodes(): Promise<void> {
     for (const member of this.#members) this.#startNode(member, member.id);
-    for (const member of this.#members) {
-      const isReady = async () =>
-        (await this.operator.send("GET", `${member.node.url}/readyz`)).status === 200;
-      await this.#until(member, "become ready", () => isReady().catch(() => false));
-    }
+    for (const member of this.#members)
+      await this.#until(member, "become ready", async () => (await this.#readinessOf(member)) === 200);
+  }
+
+  /** Returns the status of `/readyz`, or undefined without a response. */
+  async #readinessOf({ node }: Member): Promise<number | undefined> {
+    return (await this.operator.send("GET", `${node.url}/readyz`).catch(() => undefined))?.status;
   }
 
   #startNode({ node }: Member, data: string): void {

@@ -25,6 +25,8 @@ const settleMs = 500;
 /** New CLI processes start this long after the fault, and one by one, to leave the CPUs to the other clients. */
 const firstProcessMs = 2_500;
 const nextProcessMs = 1_000;
+/** New library clients with the default timeout start this far apart, for the same reason. */
+const nextClientMs = 200;
 
 export class Trial {
   readonly cells: readonly Cell[];
@@ -63,10 +65,9 @@ export class Trial {
     await withinHangTimeout(this.#cluster.restoreLeader());
     await this.#cluster.injectFault();
     const election = this.#timeElection();
-    const processes = this.cells.filter(({ age, client }) => age === "new" && client === cli);
     return Promise.all(
       [...this.#clients].map(async ([cell, client]) => {
-        if (processes.includes(cell)) await pause(firstProcessMs + processes.indexOf(cell) * nextProcessMs);
+        await pause(this.#startDelayMsOf(cell));
         return { ...(await this.#operate(cell, client)), electionMs: await election };
       }),
     );
@@ -75,6 +76,17 @@ export class Trial {
   async destroy(): Promise<void> {
     this.#fleet.close();
     await this.#cluster.destroy();
+  }
+
+  #startDelayMsOf(cell: Cell): number {
+    const fresh = this.cells.filter(({ age }) => age === "new");
+    const processes = fresh.filter(({ client }) => client === cli);
+    if (processes.includes(cell)) return firstProcessMs + processes.indexOf(cell) * nextProcessMs;
+    const patient = fresh.filter(
+      ({ client, operation }) => client !== cli && operation !== "try-lock" && operation !== "health",
+    );
+    // They share the time before the first process, however many there are.
+    return (Math.max(0, patient.indexOf(cell)) * nextClientMs) % firstProcessMs;
   }
 
   async #timeElection(): Promise<number | undefined> {
