@@ -4,6 +4,7 @@
  * cluster also uses the CPUs.
  */
 import { errorMessageOf } from "../../../src/base/error-message.ts";
+import { judge } from "./report.ts";
 import type { Outcome, Trial } from "./trial.ts";
 
 const turnsAhead = 2;
@@ -22,7 +23,9 @@ export async function runTrials(
     }
     try {
       await preparations.get(trial);
-      report(await trial.measure());
+      const outcomes = await trial.measure();
+      if (outcomes.some((outcome) => judge(outcome).verdict === "FAILED")) trial.saveLogs();
+      report(outcomes);
     } catch (error) {
       report(trial.cells.map((cell) => ({ cell, failure: `the setup failed: ${errorMessageOf(error)}` })));
     }

@@ -3,7 +3,7 @@
  * follower that gets sick. All nodes serve the same port on different loopback addresses, so one name can stand for all.
  */
 import { execFile } from "node:child_process";
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
@@ -116,6 +116,11 @@ export class SickCluster {
   untilElected(): Promise<void> {
     this.#election ??= this.#pollUntilElected();
     return this.#election;
+  }
+
+  saveLogs(directory: string): void {
+    mkdirSync(directory, { recursive: true });
+    for (const { id, node } of this.#members) writeFileSync(join(directory, `${id}.log`), node.stderr);
   }
 
   async destroy(): Promise<void> {

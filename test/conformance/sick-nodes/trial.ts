@@ -1,5 +1,8 @@
 /** Runs cells of one fault on one cluster, in two steps, between which its clients age. */
+import { join } from "node:path";
+import { present } from "../../../src/base/assert.ts";
 import { errorMessageOf } from "../../../src/base/error-message.ts";
+import { root } from "../../support/root.ts";
 import { pause } from "../../support/wait.ts";
 import type { Cell } from "./cells.ts";
 import { type Client, type DriverCommands, Fleet } from "./fleet.ts";
@@ -71,6 +74,12 @@ export class Trial {
         return { ...(await this.#operate(cell, client)), electionMs: await election };
       }),
     );
+  }
+
+  saveLogs(): void {
+    const { sick, fault, age } = present(this.cells[0], "a cell");
+    const name = `${sick} ${fault} ${age}`.replaceAll(" ", "-");
+    this.#cluster.saveLogs(join(root, "test/.artifacts/sick-nodes", name));
   }
 
   async destroy(): Promise<void> {
