@@ -41,6 +41,9 @@ export const hostNameOf = (index: number): string => `n${index + 1}.h.test`;
 
 export class ClientProxy {
   responseDelayMs = 0;
+  /** The total time for which `responseDelayMs` has held back at least one response. */
+  delayedMs = 0;
+  #delayedUntilMs = 0;
   /** Replaces the value in keepalive responses. */
   keepAliveNodes: 1 | undefined;
   /** Shortens the value in responses, so that a client with a long TTL renews often. */
@@ -181,7 +184,7 @@ export class ClientProxy {
     this.#links.add(link);
     const respond = (write: () => void): void => {
       if (this.responseDelayMs === 0) this.#forward(link, write);
-      else setTimeout(() => this.#forward(link, write), this.responseDelayMs);
+      else this.#delay(() => this.#forward(link, write));
     };
     client.on("data", (bytes) => this.#forward(link, () => this.#sendRequest(link, bytes)));
     // A WebSocket's control frames are shorter.
@@ -190,6 +193,13 @@ export class ClientProxy {
     node.on("data", (bytes) => respond(() => this.#sendResponse(link, bytes)));
     node.on("close", () => respond(() => client.end()));
     for (const socket of [client, node]) socket.on("error", () => undefined);
+  }
+
+  #delay(forward: () => void): void {
+    const untilMs = performance.now() + this.responseDelayMs;
+    this.delayedMs += Math.min(this.responseDelayMs, untilMs - this.#delayedUntilMs);
+    this.#delayedUntilMs = untilMs;
+    setTimeout(forward, this.responseDelayMs);
   }
 
   #forward(link: Link, write: () => void): void {

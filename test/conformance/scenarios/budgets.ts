@@ -30,11 +30,14 @@ function budgetsWith(delayMs: number): readonly Scenario[] {
 
           const hold = await client.lock(scene.name("a"));
           const used = { ...proxy.used };
+          const stalledMs = performance.now() - startedMs - proxy.delayedMs;
           await client.release(hold);
 
           // A stall of this machine after a prompt response looks like a sick node, which is worth a connection.
           const mayHaveStalled = delayMs === 0 && performance.now() - startedMs >= 250;
           if (mayHaveStalled && proxy.used.connections > 1) return false;
+          // An upgrade and its first request take 4 s, so a stall of one more makes that try overdue.
+          if (stalledMs >= 1_000 && used.connections > 1) return false;
           expectWithin({ used }, { connections: 1, requests: 4 });
           // A run also closes its session, and gives each of those requests only 2 s.
           expectWithin(proxy, { connections: delayMs === 0 ? 1 : 2, requests: 7 });
