@@ -91,11 +91,11 @@ export class Trial {
     const fresh = this.cells.filter(({ age }) => age === "new");
     const processes = fresh.filter(({ client }) => client === cli);
     if (processes.includes(cell)) return firstProcessMs + processes.indexOf(cell) * nextProcessMs;
-    const patient = fresh.filter(
+    const staggered = fresh.filter(
       ({ client, operation }) => client !== cli && operation !== "try-lock" && operation !== "health",
     );
     // They share the time before the first process, however many there are.
-    return (Math.max(0, patient.indexOf(cell)) * nextClientMs) % firstProcessMs;
+    return (Math.max(0, staggered.indexOf(cell)) * nextClientMs) % firstProcessMs;
   }
 
   async #timeElection(): Promise<number | undefined> {
