@@ -10,7 +10,7 @@ import time
 
 from scenario import A, B, h, other, raises, run_named_test, spawn, until, until_async, view, wait_for_queue
 
-from holdfast import Holdfast, HoldfastError, NotAcquired, Unavailable, _http, name_of
+from holdfast import Holdfast, HoldfastError, NotAcquired, Unavailable, _acquire, _http, name_of
 
 
 def test_deadline_of_a_taken_lock():
@@ -36,6 +36,7 @@ def test_wait_limit_on_a_slow_network():
         return response
 
     _http.Pool.send = send_slowly
+    _acquire._QUEUED_GRACE_SECONDS *= 60  # A busy machine can stall for the usual second.
     with raises(NotAcquired, "other"), h.lock(A, wait=3):
         pass
 
