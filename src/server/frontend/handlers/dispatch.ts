@@ -38,7 +38,7 @@ export const dispatch: Dispatch = (context, incoming) => {
   const exchange = new Exchange(context, incoming, route);
   exchange.onEnd(() => admission.releaseSlot(requestClass, realm, connection));
   if (match.id === "open-session" && context.intake !== undefined)
-    exchange.onEnd(context.intake.trackOpening());
+    exchange.onEnd(context.intake.trackOpening(connection));
   if (handler !== undefined) exchange.guard(() => handler(exchange));
   else if (context.leaderGate.isClosed(node, match.id)) hold(exchange, incoming, realm);
   else if (needsConfirmedRead) rejectAfterConfirmedRead(exchange, incoming.identify, match);

@@ -117,7 +117,9 @@ export function createApp(context: HttpContext, proxy?: LeaderProxy): FastifyIns
     };
     // `dispatch` counts the rest of its time. The wait for the body must not count, because the client controls it.
     const isOpening = target.match.kind === "route" && target.match.id === "open-session";
-    const endWait = isOpening ? context.intake?.trackOpening() : undefined;
+    const endWait = isOpening
+      ? context.intake?.trackOpening(connectionOf(context, message.socket))
+      : undefined;
     context.requestQueue.submit(requestClass, {
       realm: () => realmOfCaller(peekCaller(options, message)),
       // Fastify reads the body asynchronously, so the handler runs after `handle` has returned.

@@ -92,7 +92,7 @@ export class WebSocketConnection implements FrameCarrier, ConnectedClient {
     if (forwarding !== undefined && parsed !== undefined && hasOnlyKeepAlives(parsed))
       return this.#handleKeepAlives(parsed, forwarding);
     if (parsed?.requests.some(opensSession) === true)
-      this.#endOpening ??= this.#context.intake?.trackOpening();
+      this.#endOpening ??= this.#context.intake?.trackOpening(this);
     // If this node is no longer the leader and the client has no pending requests, switch to forwarding so
     // that the client need not reconnect.
     const maySwitch = this.#forwarder === undefined && this.#isNotLeader && this.#frames?.isIdle !== false;

@@ -18,9 +18,10 @@ const slowOpeningMs = 300;
 const busyShareMin = 0.5;
 /**
  * The share of time that new clients' handshakes keep, whichever client causes the load. A handshake has no access token yet,
- * and may be that of a holder that renews without a library.
+ * and may be that of a holder that renews without a library. Only those that lead to a new session count toward the share.
  */
 const handshakeShareMin = 0.1;
+const openerSamples = 64;
 /** A throttled process stalls in few handshakes, so their mean time needs many samples. */
 const costSamples = 128;
 const pauseMsMax = 200;
@@ -79,8 +80,14 @@ export class Intake {
   /** The pending requests to open a session. */
   readonly #openings = new LinkedList<Opening>();
   #backlogSinceMs = 0;
-  /** When new clients' handshakes are within their share again. */
-  #dueAtMs = Number.NEGATIVE_INFINITY;
+  /** The connections that have asked to open a session. */
+  readonly #openers = new WeakSet<object>();
+  /** The moving average of such connections per handshake, at most 1. It starts high. */
+  #openerRatio = 1;
+  /** When new clients' handshakes last started. */
+  #startedAtMs = Number.NEGATIVE_INFINITY;
+  /** How long after that they are all within their share again. */
+  #pauseMs = 0;
   /** The mean time that a handshake blocks the event loop. It starts high. */
   #costMs = (pauseMsMax * handshakeShareMin) / handshakesPerIteration;
   #acceptingSinceMs: number | undefined;
@@ -119,7 +126,10 @@ export class Intake {
   }
 
   /** Counts a request to open a session until the returned function is called. That function is idempotent. */
-  trackOpening(): () => void {
+  trackOpening(connection: object): () => void {
+    if (!this.#openers.has(connection))
+      this.#openerRatio = Math.min(1, this.#openerRatio + 1 / openerSamples);
+    this.#openers.add(connection);
     const term = this.#host.leaderTerm();
     if (term === undefined) return () => undefined;
     const node = this.#openings.add({ sinceMs: this.#host.nowMs(), busyMs: this.#host.busyMs(), term });
@@ -151,8 +161,10 @@ export class Intake {
     this.#cancelPause = undefined;
     for (const list of [this.#renewals, this.#waiting])
       while (nowMs - (list.oldest?.sinceMs ?? nowMs) > waitMsMax) this.#take(list.oldest)?.drop();
-    const dueInMs = this.#dueAtMs - nowMs;
-    const isPaused = dueInMs > 0 && (this.#renewals.size > 0 || this.#isBehind(nowMs));
+    // Every new client delays the waiting renewals, but only one that opens a session adds to the slow openings.
+    const hasRenewals = this.#renewals.size > 0;
+    const dueInMs = this.#startedAtMs + this.#pauseMs * (hasRenewals ? 1 : this.#openerRatio) - nowMs;
+    const isPaused = dueInMs > 0 && (hasRenewals || this.#isBehind(nowMs));
     let [started, newcomers] = [0, 0];
     for (; started < handshakesPerIteration; started++) {
       const newcomer = isPaused ? undefined : this.#choose(nowMs);
@@ -164,13 +176,18 @@ export class Intake {
       if (newcomer !== undefined) newcomers++;
       next.start();
     }
-    if (newcomers > 0)
-      this.#dueAtMs = nowMs + Math.min(pauseMsMax, (newcomers * this.#costMs) / handshakeShareMin);
+    if (newcomers > 0) this.#recordNewcomers(newcomers, nowMs);
     // Node.js defers a handshake's work to the next tick.
     if (started > 0) this.#host.nextTick(() => this.#recordCost(started, this.#host.nowMs() - nowMs));
     if (this.#renewals.size > 0 || (this.#waiting.size > 0 && !isPaused)) this.#schedule();
     else if (this.#waiting.size === 0) return;
     else this.#cancelPause = this.#host.after(this.#isBehind(nowMs) ? dueInMs : 0, () => this.#schedule());
+  }
+
+  #recordNewcomers(count: number, nowMs: number): void {
+    this.#startedAtMs = nowMs;
+    this.#pauseMs = Math.min(pauseMsMax, (count * this.#costMs) / handshakeShareMin);
+    this.#openerRatio *= 1 - count / openerSamples;
   }
 
   #recordCost(count: number, tookMs: number): void {

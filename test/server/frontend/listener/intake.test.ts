@@ -10,6 +10,8 @@ class Loop {
   /** The time that the intake measures for a handshake. */
   handshakeMs = 5;
   isLeaderShortOfCpu = () => false;
+  /** One in this many new clients opens a session. */
+  openerEvery = 1;
   /** The number of callbacks that have run. */
   work = 0;
   readonly started: string[] = [];
@@ -17,6 +19,7 @@ class Loop {
   readonly intake = new Intake(this);
   #blockedMs = 0;
   #measured = 0;
+  #openers = 0;
   #turns: (() => void)[] = [];
   readonly #timers = new Set<{ atMs: number; run: () => void }>();
 
@@ -54,6 +57,7 @@ class Loop {
       for (const timer of this.#timers)
         if (timer.atMs <= this.timeMs && this.#timers.delete(timer)) timer.run();
       poll();
+      for (; this.#openers > 0; this.#openers--) this.intake.trackOpening({})();
       this.work += this.#turns.length;
       for (const turn of this.#turns.splice(0)) turn();
     }
@@ -62,7 +66,10 @@ class Loop {
   add(name: string, isRenewal = false) {
     return this.intake.add({
       isRenewal,
-      start: () => this.started.push(name),
+      start: () => {
+        const isOpener = this.started.push(name) % this.openerEvery === 0 && !isRenewal;
+        if (isOpener) this.#openers++;
+      },
       drop: () => this.dropped.push(name),
     });
   }
@@ -74,7 +81,7 @@ class Loop {
   }
 
   fallBehind() {
-    const end = this.intake.trackOpening();
+    const end = this.intake.trackOpening({});
     this.run(1_000);
     return end;
   }
@@ -130,6 +137,38 @@ describe("the intake", () => {
     expect((loop.started.length - 1_000) / expected).toBeCloseTo(1, 0.6);
   });
 
+  it.each([
+    [2, 40],
+    [4, 80],
+    [10, 200],
+  ])(
+    "counts only handshakes that lead to a session: with one in %i, %i start per second",
+    (every, expected) => {
+      const loop = new Loop();
+      loop.openerEvery = every;
+      loop.addMany(1_000);
+      loop.fallBehind();
+      loop.addMany(1_000);
+
+      loop.run(1_000);
+
+      expect((loop.started.length - 1_000) / expected).toBeCloseTo(1, 0.6);
+    },
+  );
+
+  it("does not slow handshakes for the sessions that a pooled connection opens", () => {
+    const loop = new Loop();
+    loop.openerEvery = Infinity;
+    loop.addMany(1_000);
+    loop.fallBehind();
+    loop.addMany(200);
+    const pooled = {};
+
+    loop.run(1_000, () => loop.intake.trackOpening(pooled));
+
+    expect(loop.started).toHaveLength(1_200);
+  });
+
   it("keeps full speed while a session opens slowly on an idle node, as with a slow disk", () => {
     const loop = new Loop();
     loop.busyShare = 0.2;
@@ -181,15 +220,19 @@ describe("the intake", () => {
     expect(loop.started.slice(4)).toEqual(Array(100).fill("holder"));
   });
 
-  it("keeps the floor for new clients during a flood of handshakes for keepalives", () => {
-    const loop = new Loop();
-    for (let i = 0; i < 8_000; i++) loop.add("holder", true);
-    loop.addMany(100);
+  it.each([1, Infinity])(
+    "keeps new clients to the floor during a flood of keepalives (one in %d opens)",
+    (every) => {
+      const loop = new Loop();
+      loop.openerEvery = every;
+      for (let i = 0; i < 8_000; i++) loop.add("holder", true);
+      loop.addMany(100);
 
-    loop.run(1_000);
+      loop.run(1_000);
 
-    expect(loop.started.filter((name) => name !== "holder")).toHaveLength(20);
-  });
+      expect(loop.started.filter((name) => name !== "holder")).toHaveLength(20);
+    },
+  );
 
   it("does not count a request that has waited for a leader", () => {
     const loop = new Loop();
