@@ -55,7 +55,7 @@ export interface TransportTiming {
    * election timeout. Default 750.
    */
   readonly aliveWithinMs: number;
-  /** Default 250. */
+  /** Default 250. After a rejected handshake, the delay can be several times longer. */
   readonly backoffMsMax: number;
   /**
    * The tick interval for pings, idle checks and notices. The options below are counted in these ticks.

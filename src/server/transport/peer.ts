@@ -30,7 +30,7 @@ export interface PeerTiming {
   readonly connectTimeoutMs: number;
   /**
    * The maximum delay between dials. Must be well below the election timeout, so that a restarted member is
-   * contacted by its leader in time.
+   * contacted by its leader in time. `rejectedBackoffFactor` raises it after a rejection.
    */
   readonly backoffMsMax: number;
 }

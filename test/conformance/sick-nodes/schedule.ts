@@ -27,6 +27,7 @@ export async function runTrials(
       if (outcomes.some((outcome) => judge(outcome).verdict === "FAILED")) trial.saveLogs();
       report(outcomes);
     } catch (error) {
+      trial.saveLogs();
       report(trial.cells.map((cell) => ({ cell, failure: `the setup failed: ${errorMessageOf(error)}` })));
     }
     await trial.destroy();
