@@ -1,6 +1,6 @@
 /** Real pipes and terminals whose reader can stall, as the output of a process. They close when the test ends. */
 import { execFileSync, spawnSync } from "node:child_process";
-import { closeSync, constants, openSync, writeSync } from "node:fs";
+import { closeSync, constants, openSync, readFileSync, writeSync } from "node:fs";
 import { join } from "node:path";
 import { onTestFinished } from "vitest";
 import { type RunningProcess, startFile } from "../cli/process.ts";
@@ -40,7 +40,7 @@ export async function createBlockableOutput(kind: OutputKind): Promise<Blockable
     text: () => reader.stdout(),
     async block() {
       if (kind === "terminal") reader.child.stdin?.write(ctrlS);
-      else reader.child.kill("SIGSTOP");
+      else await stop(reader);
       if (kind === "shared pipe") spawnSync("true", { stdio: ["ignore", fd, "ignore"] });
       await until(() => (kind === "terminal" || isFull(probe, 65_536)) && isFull(probe, 1));
     },
@@ -75,6 +75,12 @@ function openPipe(): Device {
   const path = join(directory.path, "pipe");
   execFileSync("mkfifo", [path]);
   return { path, reader: startFile("cat", [path]) };
+}
+
+/** Until it has handled the signal, a reader that waits in `read` can still empty the pipe once. */
+async function stop({ child }: RunningProcess): Promise<void> {
+  child.kill("SIGSTOP");
+  await until(() => /^State:\s+T/m.test(readFileSync(`/proc/${child.pid}/status`, "utf8")));
 }
 
 function isFull(fd: number, bytes: number): boolean {
